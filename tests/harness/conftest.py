@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import gc
-import sys
+import time
 from pathlib import Path
 
 import pytest
+
+from fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
 IS_HANDOUT = (REPOSITORY / ".lab.json").exists()
@@ -64,7 +66,11 @@ class Lab:
         return self._pytest(*args)
 
     def _pytest(self, *args: object) -> pytest.RunResult:
-        return self.pytester.run(sys.executable, "-m", "pytest", *map(str, args), timeout=PATIENCE)
+        began = time.monotonic()
+        done = run_module("pytest", *args)
+        print(done.stdout, done.stderr)  # pytest shows it if the test fails
+        out, err = done.stdout.splitlines(), done.stderr.splitlines()
+        return pytest.RunResult(done.returncode, out, err, time.monotonic() - began)
 
 
 VARIANT = """
