@@ -1,68 +1,23 @@
-"""Collect what the diagnoses of a failed trial need besides its journal (labwatch.causes).
-
-calls = LockedCalls()
-journal.calls = calls.examine    # looks for Calls that are made while the caller holds a lock
-causes_of(run, warnings, broken)
-"""
+"""Collect what the diagnoses of a failed trial need besides its journal (labwatch.causes)."""
 
 from __future__ import annotations
 
-import sys
 import traceback
 import warnings
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from types import FrameType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from labrpc import Request
+from labrun.locked_calls import LockedCalls as LockedCalls
+from labrun.locked_calls import line_of
 from labrun.sanitize import shown
 from labwatch import Broken
-from labwatch.source import CallSite, Complaint, Line, SelfDeadlock, Source
-from raft.threads import Place, held_at
+from labwatch.source import Complaint, Line, SelfDeadlock, Source
 
 if TYPE_CHECKING:
     from labrun.trial_run import TrialRun
 
 MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
-
-
-class LockedCalls:
-    """Looks for a line of the solution that calls another server while it holds a lock.
-
-    Examining a stack takes time, and on real threads every trial pays for it. So of the Calls from one place, only the
-    first, second, fourth, eighth and so on are examined.
-    """
-
-    def __init__(self) -> None:
-        self.found: CallSite | None = None
-        self._calls: dict[tuple[int, int], int] = {}  # by place; without a lock, so a Call may be missed
-
-    def examine(self, request: Request, server: int) -> None:
-        """Examine a Call by `server`, in the thread that makes it."""
-        frame = None if self.found else _caller(sys._getframe(1))
-        if frame is None:
-            return
-        place = id(frame.f_code), frame.f_lasti  # hashing the code object itself would be slow
-        calls = self._calls[place] = self._calls.get(place, 0) + 1
-        if calls & (calls - 1) == 0 and (held := held_at(frame)):
-            line = _line(Place(frame.f_code.co_qualname, frame.f_code.co_filename, frame.f_lineno))
-            self.found = CallSite(request.method, line, server, held)
-
-
-def _caller(frame: FrameType | None) -> FrameType | None:
-    """The solution's frame that called the network, or None if the harness did, as for isolated servers."""
-    while frame is not None and frame.f_globals.get("__name__") != "labrpc":
-        frame = frame.f_back
-    while frame is not None and frame.f_globals.get("__name__") == "labrpc":
-        frame = frame.f_back
-    return None if frame is None or frame.f_globals.get("__tracebackhide__") else frame
-
-
-def _line(place: Any) -> Line:
-    """Convert a place of raft.threads or labsim."""
-    file, line, function = (place.file, place.line, place.function) if isinstance(place, Place) else place
-    return Line(Path(file).name, line, function)
 
 
 def causes_of(run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken]) -> tuple[str, ...]:
@@ -82,7 +37,7 @@ def causes_of(run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Se
             Source(run.solution.likely_files()[:MAX_FILES]),
             call=run.calls.found if run.calls else None,
             self_deadlocks=[
-                SelfDeadlock(thread, lock, _line(at), _line(held)) for thread, lock, at, held in run.self_deadlocks
+                SelfDeadlock(thread, lock, line_of(at), line_of(held)) for thread, lock, at, held in run.self_deadlocks
             ],
             complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
             broken=broken,

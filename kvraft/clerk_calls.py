@@ -1,0 +1,24 @@
+"""The RPCs of clerks, which the diagnoses of a failed trial read (labwatch.causes)."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from kvraft.history import Operation
+
+MAX_CLERK_CALLS = 200_000  # that a trial keeps
+
+
+@dataclass(eq=False, slots=True)
+class ClerkCall:
+    """One Call of a clerk to a server. Times are in seconds since the test began."""
+
+    operation: Operation  # for which the clerk made the Call
+    clerk: int  # counts the clerks of a trial, from 0. A client gets a new clerk in each phase of a test
+    server: int
+    method: str  # "KVServer.Get"
+    args: bytes  # encoded
+    sent: float
+    ended: float = math.inf  # infinite if the Call had not returned when the test ended
+    reply: bytes | None = None  # encoded; None if the Call returned False
