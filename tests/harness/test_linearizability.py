@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import itertools
+import math
 import random
 from collections.abc import Sequence
 
 import pytest
 
-from conftest import REPOSITORY
-from kvraft.history import Operation, _Store, describe, find_contradiction, first_contradiction, judge
-from kvraft.linearizability import check
-from labsim import World
+from kvraft.history import SHORT_SEARCH, Operation, _Store, describe, find_contradiction, first_contradiction, judge
+from kvraft.linearizability import STEPS_WITHOUT_PAUSE, check
 
 
 def put(value, called, returned, client=0, key="k"):
@@ -53,7 +52,7 @@ def test_check_agrees_with_search_through_all_orders():
     verdicts = set()
     for _ in range(400):
         history = random_history(rng)
-        result = check(history, _Store())
+        result = check(history, _Store(history))
         assert result.verdict == ("ok" if any(map(is_legal, itertools.permutations(history))) else "illegal"), history
         if result.verdict == "ok":
             assert is_legal([history[i] for i in result.order])
@@ -72,19 +71,72 @@ def test_keys_are_checked_independently():
     assert judge([put("a", 0, 1, key="1"), get("", 2, 3, key="1"), get("", 2, 3, key="2")]).key == "1"
 
 
+def hard_history(key: str = "k") -> list[Operation]:
+    """Return a wrong history without a contradiction, in which the search must try each subset of 20 Puts."""
+    return [put(f"<{i}>", 0, 10, i, key) for i in range(20)] + [
+        get("<0>", 11, 12, key=key),
+        get("<1>", 13, 14, key=key),
+    ]
+
+
 def test_search_beyond_its_limit_returns_unknown():
-    history = [append(str(i), 0, 10, client=i) for i in range(12)] + [get("never", 11, 12)]
-    judgement = judge(history, max_steps=1000)
+    judgement = judge(hard_history(), max_steps=1000)
     assert judgement.verdict == "unknown"
     assert "1000 steps" in judgement.explanation
 
 
-def test_long_search_does_not_end_a_simulated_world():
-    history = [append(str(i), 0, 10, client=i) for i in range(12)] + [get("never", 11, 12)]
-    with World(1, fresh=[REPOSITORY / "kvraft"], spin=0.5) as world:
-        search = world.import_module("kvraft.history").judge
-        sleep = world.import_module("time").sleep
-        assert world.run(search, history, 600_000, lambda: sleep(0)).verdict == "unknown"
+def test_long_search_pauses():
+    """A simulated world ends a thread that computes for seconds without a pause."""
+    pauses = []
+    judge(hard_history(), 3 * STEPS_WITHOUT_PAUSE, lambda: pauses.append(None))
+    assert len(pauses) == 3
+
+
+@pytest.mark.parametrize(
+    ("wrong", "most_steps"),
+    [
+        ([append("a", 0, 1, key="z"), get("", 2, 3, key="z")], 0),
+        ([put("a", 0, 9, key="z"), get("a", 1, 2, key="z"), get("", 3, 4, key="z")], SHORT_SEARCH),
+    ],
+    ids=["a contradiction", "a short search"],
+)
+def test_hard_key_does_not_delay_the_verdict_on_another(wrong, most_steps):
+    pauses = []
+    judgement = judge([*hard_history(), *wrong], pause=lambda: pauses.append(None))
+    assert (judgement.verdict, judgement.key) == ("illegal", "z")
+    assert len(pauses) * STEPS_WITHOUT_PAUSE <= most_steps
+
+
+def test_key_with_a_contradiction_is_preferred():
+    stale = [put("a", 0, 9), get("a", 1, 2), get("", 3, 4)]
+    assert judge(stale).verdict == "illegal"
+    assert judge([*stale, append("a", 0, 1, key="z"), get("", 2, 3, key="z")]).key == "z"
+
+
+def busy_history(rng: random.Random, clients: int, keys: int, count: int) -> list[Operation]:
+    """Return the history of a correct store whose clients never pause."""
+    timed, free = [], [0.0] * clients
+    for number in range(count):
+        client = number % clients
+        called, free[client] = free[client], free[client] + rng.expovariate(1)
+        kind = rng.choices(["Get", "Put", "Append"], [9, 1, 10])[0]
+        operation = Operation(kind, str(rng.randrange(keys)), f"x {client} {number} y", client, called, free[client])
+        timed.append((rng.uniform(called, free[client]), operation))
+    store: dict[str, str] = {}
+    for _, o in sorted(timed, key=lambda pair: pair[0]):
+        if o.kind == "Get":
+            o.value = store.get(o.key, "")
+        else:
+            store[o.key] = o.value if o.kind == "Put" else store.get(o.key, "") + o.value
+    return [operation for _, operation in timed]
+
+
+def test_history_of_fifty_clients_is_decided():
+    history = busy_history(random.Random(1), clients=50, keys=10, count=2000)
+    assert judge(history, max_steps=200_000).verdict == "ok"
+    last = max((o for o in history if o.kind == "Get" and o.value.count("y") > 8), key=lambda o: o.called)
+    last.value = last.value.partition("y")[0] + "y"
+    assert judge(history, max_steps=0).verdict == "illegal"
 
 
 @pytest.mark.parametrize(
@@ -93,6 +145,8 @@ def test_long_search_does_not_end_a_simulated_world():
         ([append("x 0 0 y", 0, 1), get("", 2, 3)], "lacks the value of client 0's Append('k', 'x 0 0 y')"),
         ([get("x 0 0 y", 0, 1), append("x 0 0 y", 2, 3)], "shows a value that was written only afterwards"),
         ([append("x 0 0 y", 0, 1), get("x 0 0 yx 0 0 y", 2, 3)], "more than once"),
+        ([append("a", 0, 1), put("b", 2, 3), get("ba", 4, 5)], "which a Put had replaced before"),
+        ([append("a", 0, 1), append("b", 2, 3), get("ba", 4, 5)], "after a value that was written later"),
         ([append("a", 0, 1), append("b", 0, 1), get("ab", 2, 3), get("ba", 4, 5)], "no order of the operations"),
     ],
 )
@@ -130,9 +184,42 @@ def test_contradiction_is_found_if_two_operations_explain_the_error():
                     history.append(append(element, time, time + 0.5))
         writes = [o for o in history if o.kind != "Get"]
         expected = any(contradicts(o, write, writes) for o in history if o.kind == "Get" for write in writes)
-        assert (find_contradiction(history) is not None) == expected, history
+        assert find_contradiction(history) is not None or not expected, history
         found += expected
     assert 200 < found < 1800
+
+
+@pytest.mark.parametrize("values", [["a", "b", "c", ""], ["p", "q", "pq", "pp", ""]], ids=["distinct", "overlapping"])
+def test_contradiction_is_a_proof(values):
+    """Values repeat, times are often equal, and some writes never return. The comparison tries every order."""
+    rng = random.Random(1)
+    kinds = set()
+    for _ in range(2500):
+        history = []
+        for _ in range(rng.randint(2, 5)):
+            kind, called = rng.choice(["Get", "Get", "Put", "Append", "Append"]), rng.randint(0, 8)
+            value = "".join(rng.choices(values, k=rng.randint(1, 3) if kind == "Get" else 1))
+            returned = called + rng.choice([0, 1, 1, 3, math.inf if kind != "Get" else 2])
+            history.append(Operation(kind, rng.choice("kkkkkkkl"), value, 0, called, returned))
+        if found := first_contradiction(history):
+            kinds.add(found.kind)
+            of_key = [o for o in history if o.key == found.get.key]
+            assert not any(map(is_legal, itertools.permutations(of_key))), (found, history)
+    assert kinds == {"early", "repeated", "missing", "foreign", "replaced", "reordered"}
+
+
+def test_correct_histories_have_no_contradiction():
+    rng = random.Random(1)
+    for _ in range(100):
+        history = busy_history(rng, clients=rng.randint(1, 6), keys=2, count=60)
+        assert first_contradiction(history) is None, history
+
+
+@pytest.mark.parametrize(("result", "kind"), [("", "missing"), ("xx", "repeated")])
+def test_contradiction_names_the_write_of_the_current_phase(result, kind):
+    current = append("x", 6, 7)
+    history = [put("", 0, 1), append("x", 2, 3), put("", 4, 5), current, get(result, 8, 9), append("x", 10, 11)]
+    assert first_contradiction(history) == (history[4], current, kind)
 
 
 def test_result_of_another_operation_is_recognised():

@@ -1,0 +1,43 @@
+"""An operation of a clerk, as the history records it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Literal
+
+MAX_TEXT = 60  # characters of a value in a message
+
+
+@dataclass
+class Operation:
+    """One call of a clerk. Times are in seconds since the test began."""
+
+    kind: Literal["Get", "Put", "Append"]
+    key: str
+    value: str  # the argument, or the result of a Get
+    client: int
+    called: float
+    returned: float = math.inf  # infinite if the call has not returned; a Put or Append may still have taken effect
+
+    def __str__(self) -> str:
+        name = f"client {self.client}'s {self.kind}({self.key!r}"
+        text = f"{name}) -> {_short(self.value)}" if self.kind == "Get" else f"{name}, {_short(self.value)})"
+        if self.returned == math.inf:
+            return f"{name + ')' if self.kind == 'Get' else text} (called at {self.called:.3f} s)"
+        return f"{text} ({self.called:.3f} to {self.returned:.3f} s)"
+
+
+def by_key(history: Iterable[Operation]) -> dict[str, list[Operation]]:
+    """Group operations by key. Gets that have not returned are left out, because they have no result to check."""
+    found: dict[str, list[Operation]] = {}
+    for operation in history:
+        if operation.kind != "Get" or operation.returned < math.inf:
+            found.setdefault(operation.key, []).append(operation)
+    return found
+
+
+def _short(value: str) -> str:
+    """Return the repr of a value. Of a long value, show only the end, because the last appends say most."""
+    return repr(value) if len(value) <= MAX_TEXT else f"...{value[-MAX_TEXT:]!r} of {len(value)} characters"
