@@ -8,7 +8,7 @@ has passed if its record says so; output and exit status do not count. A trial w
   so a busy machine fails no trial.
 - If a judge ended by itself, the submission is not graded: a judge runs no line of the submission, so this is an error
   of the lab or of a course's own test.
-- If the last `give_up` trials of a test all failed in a way that took much time, its other trials fail without running.
+- If its test is given up (labgrade.give_up), the trial fails without running.
 - If the grading was stopped, the trial runs when the grading is started again.
 """
 
@@ -22,11 +22,12 @@ import time
 from pathlib import Path
 
 from labgrade import submissions
+from labgrade.give_up import tests_to_give_up
 from labgrade.graded import Block, Graded
 from labgrade.process import Processes
 from labgrade.protocol import Key, Run, Stage
-from labgrade.safe_copy import scratch_folder
 from labgrade.sandbox import MEGABYTE, Process
+from labgrade.scratch import scratch_folder
 from labrun.record import Cause
 from labrun.sanitize import shown
 
@@ -84,7 +85,7 @@ class Runner:
             cause, reason = self._watch(process, block, run)
         self._collect(block, run)
         left = block.left
-        if cause == "not_run" or not left:
+        if cause == "not_run" or not left or self._stop.is_set():  # a signal may have ended the process, too
             return
         if shutil.disk_usage(folder).free < MIN_FREE:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(folder))
@@ -117,7 +118,7 @@ class Runner:
                 return "memory", f"took more than {memory // MEGABYTE} MB of memory"
             if self._collect(block, run):
                 used, since = usage.seconds, now
-                if self._hopeless_tests(block):
+                if tests_to_give_up(block, self.grading.give_up):
                     return "not_run", "was given up"
             if not block.left:
                 if now - since > LAST_SECOND:
@@ -153,18 +154,11 @@ class Runner:
                     block.busy.add(Key(record.test, record.trial))
         return new
 
-    def _hopeless_tests(self, block: Block) -> dict[str, str]:
-        """The tests whose other trials in the block are given up, each with the message of its latest trial."""
-        costly = {test: block.graded.costly.get(test) for test, _ in block.left}
-        limit = self.grading.give_up
-        return {test: last.message for test, last in costly.items() if last and last.number >= limit > 0}
-
     def _give_up(self, block: Block) -> None:
         """Record a failure for each trial of the block that is given up."""
-        before = "the one before" if self.grading.give_up == 1 else f"{self.grading.give_up} trials in a row"
-        for test, message in self._hopeless_tests(block).items():
+        for test, message in tests_to_give_up(block, self.grading.give_up).items():
             trials = [key for key in block.left if key.test == test]
             run = self._new_run(block.graded)
             self.processes.plan(block, run, trials)
-            run.add_failures(trials, "not_run", f"not run: {before} had ended with: {message}")
+            run.add_failures(trials, "not_run", message)
             self._collect(block, run)

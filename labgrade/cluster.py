@@ -39,8 +39,9 @@ from labgrade.graded import Block, CostlyFailures, Graded
 from labgrade.policy import Grading, GradingError
 from labgrade.process import Processes
 from labgrade.protocol import Key, Run, Stage
-from labgrade.safe_copy import make_folder, scratch_folder
+from labgrade.safe_copy import make_folder
 from labgrade.sandbox import SandboxError
+from labgrade.scratch import scratch_folder
 from labrun.version import lab_version
 
 POLL = 0.5  # s between two checks whether the scheduler is lost

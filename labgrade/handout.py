@@ -16,7 +16,6 @@ import importlib.metadata
 import json
 import re
 import shutil
-import tempfile
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -27,6 +26,7 @@ from labgrade.grades_folder import replace_file
 from labgrade.paths import DOCS, HARNESS_TESTS, TOP, lab_tests
 from labgrade.policy import Grading, GradingError, in_words
 from labgrade.safe_copy import listed
+from labgrade.scratch import scratch_folder
 from labrun import HOME, PACKAGES, TESTS
 from labrun.service import is_service_test
 from labrun.settings import ALL_PARTS
@@ -92,9 +92,9 @@ class Handout:
                 tests=[*(destination / name for name in own if _is_unchanged(destination, name, before)), *self.tests],
                 harness=self.harness and any(name.startswith("tests/harness/") for name in before),
             )
-            with tempfile.TemporaryDirectory(prefix="labgrade-") as scratch:
-                updated._write(Path(scratch) / "lab", _read_grading_rules(destination / "README.md"))
-                return _merge(Path(scratch) / "lab", destination, before, str(manifest["lab"]))
+            with scratch_folder() as scratch:
+                updated._write(scratch / "lab", _read_grading_rules(destination / "README.md"))
+                return _merge(scratch / "lab", destination, before, str(manifest["lab"]))
         except OSError as e:
             raise GradingError(f"{e.filename}: {e.strerror}: --update needs a folder made by handout") from None
         except (ValueError, KeyError, TypeError):

@@ -40,6 +40,7 @@ from labgrade.protocol import Stage
 from labgrade.sandbox import Kind
 from labrun.hunt.search import MOST_RUNS
 from labrun.scoring import POINTS, NotRun, Rule, Scoring
+from labrun.settings import ALL_PARTS
 from labrun.trials_table import counted
 
 Mode = Literal["real", "sim", "race"]
@@ -64,7 +65,7 @@ class GradingError(Exception):
 class Grading:
     """The settings on which the results of a grading depend, apart from the submissions."""
 
-    parts: Annotated[str, Meta(pattern=r"\S")] = "2A"  # as for pytest's -m
+    parts: str = "2A"  # as for pytest's -m; lab 3 is graded only if this names 3A or 3B
     trials: Positive = 20  # of each test
     confirm: Count = 0  # added to `trials`: in earlier releases only these trials were isolated, and now all are
     seed: Count = 0  # of the first trial
@@ -178,11 +179,26 @@ def _table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
+def parts_of(tests: Sequence[str]) -> list[str]:
+    """Return the parts to which these tests belong, in the lab's order."""
+    return [part for part in ALL_PARTS if any(test.endswith(part) for test in tests)]
+
+
+def parts_in_words(tests: Sequence[str]) -> str:
+    """Name the parts to which these tests belong: "part 2A", "parts 2A and 2C" or "parts 2A to 2C"."""
+    parts = parts_of(tests)
+    if len(parts) < 2:
+        return f"part {parts[0]}" if parts else "the course"
+    if len(parts) > 2 and " ".join(parts) in " ".join(ALL_PARTS):
+        return f"parts {parts[0]} to {parts[-1]}"
+    return f"parts {', '.join(parts[:-1])} and {parts[-1]}"
+
+
 def in_words(g: Grading, tests: Sequence[str]) -> str:
     """Describe the policy to students, in Markdown. `tests` are the names of the tests that are graded."""
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
-    said = [f"Each test of part {g.parts} has {counted(g.all_trials, 'trial')} {how}"]
+    said = [f"Each test of {parts_in_words(tests)} has {counted(g.all_trials, 'trial')} {how}"]
     if g.rule == "all":
         said.append("A test has its points if all of its trials pass, and no points if one fails")
     else:

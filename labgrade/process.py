@@ -9,11 +9,7 @@ process starts in a copy of the submission's folder, or for a trusted Raft in th
 from __future__ import annotations
 
 import compileall
-import os
-import re
 import subprocess
-import sys
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -21,14 +17,17 @@ from typing import Any
 
 from labgrade import paths, sandbox
 from labgrade.graded import Block
+from labgrade.graded_tests import collect, pytest_arguments
 from labgrade.policy import Grading, GradingError
 from labgrade.protocol import Key, Plan, Run, Stage, Task
 from labgrade.safe_copy import Refused
 from labgrade.sandbox import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
-from labrun import HOME, PACKAGES, TESTS
-from labrun.record import Mode, NodeId
+from labrun import HOME, PACKAGES
+from labrun.record import Mode
 from labrun.service import is_service_test
 from labrun.version import lab_version
+
+__all__ = ["Processes", "collect"]
 
 SANDBOXED_FILES = ("__init__.py", "worker_plugin.py", "protocol.py")  # the files of labgrade that a sandbox shows
 UNLIMITED = 1 << 46  # bytes of address space, which threads reserve for stacks; `Processes.memory` limits their use
@@ -102,7 +101,7 @@ class Processes:
         # With --trials=1, pytest would check the paper's rules even if the policy does not want it.
         trials = max(2, *(key.trial + 1 for key in todo))
         arguments = [
-            *_pytest_arguments(g),
+            *pytest_arguments(g),
             *("-p", "labgrade.worker_plugin", f"--grading={run.box}", f"--report={run.box / 'report'}"),
             *([f"--{g.mode}"] if g.mode != "real" else []),
             *(["--isolate"] if judge else []),
@@ -130,45 +129,3 @@ def _find_service(copy: Path) -> Path:
         if file.with_name("client.py").exists():
             return file.parent.relative_to(copy)
     raise Refused("there is no folder with a server.py and a client.py: hand in your service with your Raft")
-
-
-def _pytest_arguments(g: Grading) -> list[str]:
-    """Return pytest's arguments for the lab's tests and the course's own, without settings of the current folder."""
-    return [
-        *map(str, paths.lab_tests()),
-        *g.tests,
-        *(f"--rootdir={TESTS}", f"--confcutdir={TESTS}", f"-c={os.devnull}", "-q"),
-        *("-p", "no:cacheprovider", "-p", "no:hypothesispytest"),  # hypothesis's plugin imports all of hypothesis
-        *("-m", g.parts, f"--seed={g.seed}"),
-    ]
-
-
-def collect(g: Grading) -> list[str]:
-    """The names of the tests that a grading runs, in pytest's order.
-
-    Raises GradingError if there are none, if a test of the course's own would not be graded, or if the policy has
-    points for a test that does not exist.
-    """
-    command = [sys.executable, "-P", "-m", "pytest", *_pytest_arguments(g), "--trials=1", "--collect-only"]
-    command += [f"--raft={HOME / 'raft' / 'skeleton.py'}"]
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
-    done = subprocess.run(command, capture_output=True, text=True, env=environment | {"PYTHONPATH": str(HOME)})
-    tests = [found.test for line in done.stdout.splitlines() if (found := NodeId.parse(line))]
-    misnamed = re.search(r"^[^:\n]*::(test_\w+)", done.stdout, re.MULTILINE)
-    if misnamed:
-        raise GradingError(f"the test {misnamed[1]} would not be graded: give it a name such as TestMine2A")
-    if done.returncode != 0 or not tests:
-        raise GradingError(f"-m {g.parts!r} selects no tests: {(done.stderr or done.stdout)[-1000:].strip()}")
-    twice = [test for test, times in Counter(tests).items() if times > 1]
-    if twice:
-        raise GradingError(f"there are two tests called {twice[0]}: give yours another name")
-    for name in map(Path, g.tests):
-        if not set(re.findall(r"^\s*def (Test\w+)\(", name.read_text(errors="replace"), re.MULTILINE)) & set(tests):
-            raise GradingError(
-                f"{name} has no test of part {g.parts}: it needs functions Test...2A(make_config) and the line "
-                'pytestmark = getattr(pytest.mark, "2A"). For another part, set `parts`, such as "2A or 2B"'
-            )
-    unknown = g.points.keys() - set(tests)
-    if unknown:
-        raise GradingError(f"points: there is no test {min(unknown)} among {', '.join(tests)}")
-    return tests

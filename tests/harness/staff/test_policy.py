@@ -14,7 +14,8 @@ from labgrade import policy
 from labgrade.__main__ import main
 from labgrade.batch import Batch
 from labgrade.graded import Graded
-from labgrade.policy import Grading, GradingError, Mode, in_words, read
+from labgrade.graded_tests import collect
+from labgrade.policy import Grading, GradingError, Mode, in_words, parts_in_words, read
 from labgrade.submissions import Submission
 from labrun.record import Record
 from labrun.scoring import Counted, Scoring
@@ -69,7 +70,6 @@ def test_command_line_overrides_the_policy(tmp_path: Path) -> None:
         ("colour = 5", "has no key colour; the keys are parts, trials, confirm"),
         ("trusted = true", "has no key trusted"),
         ('trials = "many"', "trials = 'many': Expected `int`, got `str`"),
-        ('parts = " "', "parts = ' ': Expected `str` matching"),
         ("trials = 0", "trials = 0: Expected `int` >= 1"),
         ("confirm = -1", "confirm = -1: Expected `int` >= 0"),
         ("late_penalty = 20", "late_penalty = 20: Expected `float` <= 1"),
@@ -120,6 +120,26 @@ def test_grading_rules_are_explained_to_students() -> None:
         "| TestInitialElection2A | 10 |\n| TestReElection2A | 20 |",
     ):
         assert part in said
+
+
+@pytest.mark.parametrize(
+    ("parts", "selected"),
+    [("not 2D", "parts 2A to 2C"), ("", "parts 2A to 2D"), ("2A or 2C or 3A", "parts 2A, 2C and 3A")],
+)
+def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
+    assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}")))) == selected
+
+
+def test_blank_parts_are_refused() -> None:
+    with pytest.raises(GradingError, match="-m ' ' selects no tests"):
+        collect(Grading(parts=" "))
+
+
+def test_points_may_name_tests_of_other_parts_but_no_unknown_test() -> None:
+    points = {"TestReElection2A": 20.0, "TestBasicAgree2B": 5.0, "TestBasic3A": 5.0}
+    assert len(collect(Grading(points=points))) == 3
+    with pytest.raises(GradingError, match="points: there is no test TestBasicAgre2B among TestInitialElection2A"):
+        collect(Grading(points=points | {"TestBasicAgre2B": 1.0}))
 
 
 def test_confirm_key_adds_trials(tmp_path: Path) -> None:
