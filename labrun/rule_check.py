@@ -59,6 +59,11 @@ class RuleCheck:
     def broken(self) -> list[Broken]:
         return self.monitor.broken
 
+    @property
+    def warnings(self) -> list[str]:
+        """Behaviour that is safe, but with which the solution disturbs itself. It never fails a trial."""
+        return self.monitor.warnings
+
     def lines(self) -> list[str]:
         """Lines for the report: each broken rule, hints, and the rules that could not be checked, with reasons."""
         lines = [f"broken: {broken.message} (at {broken.time:.3f} s)" for broken in self.broken]

@@ -122,6 +122,7 @@ class Monitor:
     def __init__(self, *, durable: bool, virtual: bool) -> None:
         self._violations: dict[str, Broken] = {}  # by rule: the first one
         self.hints: list[str] = []
+        self.warnings: list[str] = []
         self._durable = durable
         self._virtual = virtual
         self._unchecked: dict[str, bool] = {}  # a text for `unchecked`: whether it is about logs

@@ -39,6 +39,7 @@ class Hunt:
     progress: Callable[[Hunt], None] = lambda hunt: None
     scenarios: int = 0  # so far
     found: Found | None = None
+    warnings: list[str] = field(default_factory=list)
     search_time: float = 0.0  # seconds of real time without shrinking
     began: float = field(default_factory=time.monotonic)
     cpu_began: float = field(default_factory=time.process_time)
@@ -70,7 +71,7 @@ class Hunt:
         """
         try:
             while self.left > 0 and not self.found:
-                self._try_next()
+                self.try_next()
             if self.found:
                 self._shrink(self.found)
         except KeyboardInterrupt:
@@ -85,7 +86,8 @@ class Hunt:
             self.found = Found(outcome, number, outcome, self.cpu)
         return self.found
 
-    def _try_next(self) -> None:
+    def try_next(self) -> None:
+        """Generate the next scenario, and run it."""
         number = self.scenarios + 1
         rng = Random(f"{self.seed}:{self.target.test}:story {number}")
         self.try_scenario(generate(rng, self.target.part), rng.randrange(MAX_SEED), number)

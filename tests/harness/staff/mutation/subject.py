@@ -1,0 +1,102 @@
+"""A solution to change, and its copies with one change each."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import tempfile
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from labrun import HOME, TESTS
+from labrun.service import find_service
+from labrun.settings import PARTS, SERVICE_PARTS
+from labrun.solution import SHIPPED, Solution, find
+
+from .changes import Change, find_changes
+
+
+@dataclass(frozen=True)
+class Mutant:
+    """A change in one of a solution's files."""
+
+    file: Path
+    change: Change
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A correct Raft, or a correct service that runs on the reference Raft."""
+
+    solution: Solution
+    is_service: bool
+
+    @classmethod
+    def find(cls, what: str, *, is_service: bool) -> Subject:
+        """Find a solution as --raft or --service does. Raises SolutionError."""
+        return cls((find_service if is_service else find)(what, Path.cwd()), is_service)
+
+    @property
+    def name(self) -> str:
+        """The name for its results and judgements: "raft", "kvraft", "ticker"."""
+        file = self.solution.file
+        return file.parent.name if file.stem in ("__init__", "server") else file.stem
+
+    @property
+    def parts(self) -> list[str]:
+        return list(SERVICE_PARTS if self.is_service else PARTS)
+
+    @cached_property
+    def tests(self) -> list[str]:
+        """The lab's tests for this solution."""
+        sources = (test_file(part).read_text() for part in self.parts)
+        return [test for source in sources for test in re.findall(r"^def (Test\w+)\(", source, re.MULTILINE)]
+
+    @cached_property
+    def sources(self) -> dict[Path, str]:
+        """The solution's own files, with their contents."""
+        root = self.solution.root
+        clerk = [root / "client.py"] if self.is_service and self.solution.file.name == "server.py" else []
+        files = [file for file in (*self.solution.likely_files(), *clerk) if file.is_relative_to(root)]
+        return {file: file.read_text() for file in files}
+
+    @cached_property
+    def mutants(self) -> dict[str, Mutant]:
+        """All mutants, by name. With several files, a name begins with the file's: "client.Get | ..."."""
+        return {
+            (f"{file.stem}." if len(self.sources) > 1 else "") + change.name: Mutant(file, change)
+            for file, source in self.sources.items()
+            for change in find_changes(source)
+        }
+
+    @contextlib.contextmanager
+    def copy(self, changed: Mapping[Path, str]) -> Iterator[Copy]:
+        """Write the solution into a temporary folder, with other contents in the `changed` files."""
+        root = self.solution.root
+        with tempfile.TemporaryDirectory(prefix="mutant-") as temporary:
+            folder = Path(temporary, "changed")
+            for file, source in {**self.sources, **changed}.items():
+                path = folder / file.relative_to(root)
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_text(source)
+            place = str(folder / self.solution.place.relative_to(root))
+            yield (
+                Copy(find(str(SHIPPED), HOME), find_service(place, HOME))
+                if self.is_service
+                else Copy(find(place, HOME))
+            )
+
+
+@dataclass(frozen=True)
+class Copy:
+    """The solutions for a trial, of which one is a copy of the subject."""
+
+    raft: Solution
+    service: Solution | None = None
+
+
+def test_file(test: str) -> Path:
+    """Return the file with a test, or with the tests of a part."""
+    return TESTS / f"test_{test[-2:].lower()}.py"
