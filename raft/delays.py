@@ -1,0 +1,143 @@
+"""Delays that a test chooses, as `cfg.delays`. Hunts use them; the lab's tests do not.
+
+    cfg.delays.hold_requests([0], [1, 2], "InstallSnapshot")   # from server 0 to servers 1 and 2
+    cfg.delays.hold_replies([1], [0])                          # from server 1 to server 0, of any method
+    cfg.delays.stop_holding()                                  # later messages overtake the held ones
+    cfg.delays.release()                                       # the held messages arrive, in any order
+
+The lab's network delays a request by at most 26 ms, but Raft must tolerate any delay (section 2 of the paper). A held
+request arrives even if its sender has crashed, or if its receiver has been restarted. A message that is not released
+within 7 s is lost, so a Call takes no longer than one to a disconnected server.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Collection, Hashable, Sequence
+from dataclasses import dataclass, field
+
+import labrpc
+
+__tracebackhide__ = True
+
+SLOW_SERVICE = 0.05  # s for each message
+
+
+@dataclass(frozen=True)
+class _Hold:
+    """The messages to hold."""
+
+    is_reply: bool
+    senders: Collection[int]
+    receivers: Collection[int]
+    method: str  # "" for all
+
+
+@dataclass(eq=False)
+class _Held:
+    """A message that waits for its release."""
+
+    sender: int
+    gate: labrpc.Gate = field(default_factory=labrpc.Gate)
+    arrives: bool = False
+
+
+class Delays:
+    """The held messages and the slow services of a cluster.
+
+    endnames   for each server, the names of its current ends to all servers
+    note       called with a line for the trial's log
+    """
+
+    def __init__(
+        self, net: labrpc.Network, endnames: Sequence[Sequence[Hashable]], note: Callable[[str], None]
+    ) -> None:
+        self._net = net
+        self._endnames = endnames
+        self._note = note
+        self._slow: frozenset[int] = frozenset()
+        self._mu = threading.Lock()  # guards the next two lists
+        self._holds: list[_Hold] = []
+        self._held: list[_Held] = []
+
+    def hold_requests(self, senders: Collection[int], receivers: Collection[int], method: str = "") -> None:
+        """Hold the requests that these senders send to these receivers from now on: all, or those of one method."""
+        self._add(_Hold(False, senders, receivers, method))
+
+    def hold_replies(self, senders: Collection[int], receivers: Collection[int], method: str = "") -> None:
+        """Hold the replies that these senders send to these receivers from now on: all, or those of one method."""
+        self._add(_Hold(True, senders, receivers, method))
+
+    def stop_holding(self) -> None:
+        """Let new messages pass. Held ones stay held."""
+        self._note("hold no further messages")
+        with self._mu:
+            self._holds.clear()
+
+    def release(self, senders: Collection[int] | None = None) -> None:
+        """Let the held messages arrive: all, or those of some senders."""
+        self._note("release the held messages" + (f" from {sorted(senders)}" if senders is not None else ""))
+        self._end_holds(senders, arrive=True)
+
+    def lose(self) -> None:
+        """Lose the held messages."""
+        self._note("lose the held messages")
+        self._end_holds(None, arrive=False)
+
+    def slow_services(self, servers: Collection[int]) -> None:
+        """From now on, the services of exactly these servers take 50 ms for each message on applyCh (lab 2)."""
+        self._note(f"slow services {sorted(servers)}")
+        self._slow = frozenset(servers)
+
+    def pause_service(self, server: int) -> None:
+        """Pause if the service of a server is slow. The service calls this after it has received a message."""
+        if server in self._slow:
+            time.sleep(SLOW_SERVICE)
+
+    def close(self) -> None:
+        """End all delays, for clean-up."""
+        self._slow = frozenset()
+        if self._net.detain is not None:
+            with self._mu:
+                self._holds.clear()
+            self._end_holds(None, arrive=False)
+
+    def _add(self, hold: _Hold) -> None:
+        what = " ".join(filter(None, [hold.method, "replies" if hold.is_reply else "requests"]))
+        self._note(f"hold {what} from {sorted(hold.senders)} to {sorted(hold.receivers)}")
+        with self._mu:
+            self._holds.append(hold)
+        self._net.detain = self._detain
+
+    def _end_holds(self, senders: Collection[int] | None, *, arrive: bool) -> None:
+        with self._mu:
+            ended = [held for held in self._held if senders is None or held.sender in senders]
+            self._held = [held for held in self._held if held not in ended]
+        for held in ended:
+            held.arrives = arrive
+            held.gate.open()
+
+    def _detain(self, request: labrpc.Request, is_reply: bool) -> bool:
+        """Wait while a message is held, and return whether it goes on."""
+        caller = next((i for i, names in enumerate(self._endnames) if request.endname in names), None)
+        if caller is None or not self._holds:  # a clerk's Call, or one of a crashed instance
+            return True
+        called = self._endnames[caller].index(request.endname)
+        sender, receiver = (called, caller) if is_reply else (caller, called)
+        method = _plainly(request.method.rpartition(".")[2])
+        with self._mu:
+            if not any(
+                (hold.is_reply, _plainly(hold.method) or method) == (is_reply, method)
+                and sender in hold.senders
+                and receiver in hold.receivers
+                for hold in self._holds
+            ):
+                return True
+            self._held.append(held := _Held(sender))
+        return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
+
+
+def _plainly(method: str) -> str:
+    """A method's name without case and underscores, as a solution may spell it."""
+    return method.replace("_", "").lower()
