@@ -39,7 +39,8 @@ these:
     made_snapshot      server, incarnation, index, size
     asked        server, incarnation                  GetState is called
     said         server, incarnation, term, leads     GetState returned this; both null for another answer
-    took         server, incarnation, command, index, term, leads    Start returned this; null as above
+    took         server, incarnation, command, index, term, leads    Start returned this; null as above. In lab 3,
+                                                      only accepted commands
     noted        text                                 a method of Config that the test called, or the result of a check
     printed      server, text                         a line that the solution printed
     died         server, thread, what, where          an exception ended a thread or an RPC handler
@@ -54,7 +55,6 @@ disappears.
 from __future__ import annotations
 
 import collections
-import dataclasses
 import functools
 import json
 import math
@@ -71,6 +71,8 @@ import labgob
 from labrpc import Loss, Request
 from labwatch.message_fields import shown_length, unsent
 from raft.api import ApplyMsg
+from raft.command_summary import Unread as Unread
+from raft.command_summary import summarize
 
 SCHEMA = 1
 
@@ -221,15 +223,6 @@ KINDS: Final[dict[type[Event], str]] = {
 }
 """The events with their names in the file, such as "held_back" for HeldBack."""
 
-_PLAIN = frozenset({type(None), bool, int, float, str, bytes})
-
-
-class Unread(str):
-    """A description of a command that the solution could still change, so that the journal cannot keep it."""
-
-    __slots__ = ()
-    __repr__ = str.__str__
-
 
 class Journal:
     """The events of one trial.
@@ -354,7 +347,7 @@ class Journal:
 
     def applied(self, server: int, incarnation: int, message: ApplyMsg) -> None:
         if message.CommandValid:
-            self._add(Applied, server, incarnation, message.CommandIndex, _unchangeable(message.Command))
+            self._add(Applied, server, incarnation, message.CommandIndex, summarize(message.Command))
         elif message.SnapshotValid:
             self._add(AppliedSnapshot, server, incarnation, message.SnapshotIndex, len(message.Snapshot or b""))
         else:
@@ -372,7 +365,7 @@ class Journal:
         self._add(Said, server, incarnation, *_answer(state, int, bool))
 
     def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None:
-        self._add(Took, server, incarnation, _unchangeable(command), *_answer(answer, int, int, bool))
+        self._add(Took, server, incarnation, summarize(command), *_answer(answer, int, int, bool))
 
     def noted(self, event: str) -> None:
         self._add(Noted, event[:MAX_TEXT])
@@ -428,15 +421,6 @@ class Journal:
 
     def network(self, mode: str, yes: bool) -> None:
         self._add(Network, mode, yes)
-
-
-def _unchangeable(command: Any) -> Any:
-    """Return a command that cannot change, or a description of one that can: its fields that are plain and not zero."""
-    if type(command) in _PLAIN:
-        return command
-    fields = getattr(command, "__dict__", {}) if dataclasses.is_dataclass(command) else {}
-    plain = [str(field)[:30] for field in list(fields.values())[:10] if type(field) in (int, str) and field]
-    return Unread(f"<{' '.join([type(command).__name__, *plain])}>")
 
 
 def _answer(answer: Any, *kinds: type) -> Iterable[Any]:

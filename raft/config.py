@@ -27,6 +27,7 @@ Other calls of the solution that never return, such as GetState, are noticed by 
 Clean-up kills all Rafts, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a
 LeakWarning for each line that they execute, and ends them. Threads that cannot be ended remain in `Trial.leaked`.
+A Raft without Kill gets no warning, because the harness ends its threads (raft.without_kill).
 
 All random choices of the harness come from `random.Random(f"{seed}:network")` and `random.Random(f"{seed}:config")`.
 Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name contains ms.
@@ -49,13 +50,14 @@ from typing import Any, NoReturn, Self, cast
 import labrpc
 from raft.api import ApplyCh, MakeRaft, Raft
 from raft.api import ApplyMsg as ApplyMsg  # for tests that import it from here
+from raft.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from raft.leaks import LeakWarning as LeakWarning
-from raft.leaks import end_threads, wait_for_threads, warn_of_leaks
 from raft.observer import NoObserver
 from raft.observer import Observer as Observer
 from raft.persister import Persister
 from raft.services import Services, describe_command, equal
 from raft.threads import SelfDeadlock, Stacks, describe_exception, innermost_line, server_at
+from raft.without_kill import RaftWithoutKill, has_kill
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -194,6 +196,7 @@ class Config:
         interval = SnapShotInterval if snapshot else None
         self._services = Services(n, interval, self._apply_failed, self._note, self._observer)
         self._channels: list[ApplyCh] = []
+        self._without_kill: list[RaftWithoutKill] = []  # all instances that have no Kill
 
         self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
         self._observer.began_trial(n)
@@ -294,6 +297,8 @@ class Config:
         if thread in self._threads_before:
             self._excepthook_before(args)
             return
+        if isinstance(e, Crashed):
+            return
         name = thread.name if thread else "unknown"
         if isinstance(e, SystemExit):
             # As always in Python, it ends only its thread. A method that the harness calls must not do this.
@@ -351,6 +356,10 @@ class Config:
         self._channels.append(applyCh)
         made = self._trial.make(ends, i, persister, applyCh)
         service = self._trial.service(made)
+        check_methods(made)
+        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
+            self._without_kill.append(RaftWithoutKill(made, ends, persister, applyCh))
+            made = self._without_kill[-1]
         rf = self._keep_raft(i, incarnation, made)
         threading.Thread(
             target=self._services.run,
@@ -361,10 +370,7 @@ class Config:
         return [service]
 
     def _keep_raft(self, i: int, incarnation: int, rf: Raft) -> Raft:
-        """Check what Make returned, and let the observer follow it."""
-        for method in ("GetState", "Start", "Kill"):
-            if not callable(getattr(rf, method, None)):
-                raise LabFailure(f"Make must return a Raft with a method {method}", f"it returned {rf!r}")
+        """Let the test use a Raft, and the observer follow it."""
         observed = cast(Raft, _ObservedRaft(rf, i, incarnation, self._observer))
         with self._mu:
             self.rafts[i] = observed
@@ -452,6 +458,7 @@ class Config:
             channel.close()
         self._await_kills(kills)
         self._trial.close()
+        end_waits(self._left_to_harness())
         leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
         try:
             for line in warn_of_leaks(self._should_have_ended(leaked)):  # raises LeakWarning with -W error
@@ -461,7 +468,12 @@ class Config:
             threading.excepthook = self._excepthook_before
 
     def _should_have_ended(self, threads: list[threading.Thread]) -> list[threading.Thread]:
-        return threads
+        """Return those of the threads that a Kill of the solution should have ended."""
+        return [] if self._without_kill else threads
+
+    def _left_to_harness(self) -> list[threading.Thread]:
+        """Return the threads of Rafts without Kill."""
+        return self._threads() if self._without_kill else []
 
     def _start_kill(self, i: int, rf: Raft) -> threading.Thread:
         """Call Kill in a new thread, because it never returns from a Raft with a deadlock."""
@@ -471,7 +483,8 @@ class Config:
         return kill
 
     def _kill(self, i: int, rf: Raft) -> None:
-        rf.Kill()
+        if has_kill(rf):  # otherwise it has a process of its own, which the trial ends
+            rf.Kill()
 
     def _await_kills(self, kills: list[threading.Thread]) -> None:
         """Wait until the Kills have returned, and fail the test if one does not. After a failure, wait less."""
@@ -708,6 +721,13 @@ class _ObservedRaft:
         if not (isinstance(answer, (tuple, list)) and len(answer) == 3):
             raise LabFailure("Start must return (index, term, isLeader)", f"server {server} returned {answer!r}")
         return answer
+
+
+def check_methods(rf: object) -> None:
+    """Raise LabFailure if the result of Make is not a Raft."""
+    for method in ("GetState", "Start"):
+        if not callable(getattr(rf, method, None)):
+            raise LabFailure(f"Make must return a Raft with a method {method}", f"it returned {rf!r}")
 
 
 def serves_killed_raft(frame: types.FrameType) -> bool:

@@ -2,22 +2,67 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
+import sys
 import threading
 import time
+import traceback
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 from raft.threads import Place, Stacks
 
 __tracebackhide__ = True
 
-Running = Callable[[], list[threading.Thread]]
+Running = Callable[[], list["threading.Thread"]]
 """A function that returns the test's running threads. It is called again and again while they end."""
 
 
 class LeakWarning(UserWarning):
     """A thread of the solution still runs after Kill."""
+
+
+class Crashed(SystemExit):
+    """Ends a thread of a server that has crashed."""
+
+
+def threads_using(objects: Iterable[object]) -> list[threading.Thread]:
+    """Return the other threads that have one of the objects in a local variable."""
+    ids = set(map(id, objects))
+    frames = sys._current_frames()
+
+    def uses(thread: threading.Thread) -> bool:
+        frame = frames.get(thread.ident or 0)
+        stack = traceback.walk_stack(frame) if frame else ()
+        return any(id(value) in ids for frame, _ in stack for value in list(frame.f_locals.values()))
+
+    return [thread for thread in threading.enumerate() if thread is not threading.current_thread() and uses(thread)]
+
+
+def end_waits(threads: Iterable[threading.Thread]) -> None:
+    """Raise Crashed in each of the threads that waits for a Condition, as Events, Queues and Timers do."""
+    frames = sys._current_frames()
+    for thread in threads:
+        frame = frames.get(thread.ident or 0)
+        if frame and frame.f_code.co_qualname == "Condition.wait" and "waiter" in frame.f_locals:
+            _end_wait(thread, frame.f_locals["self"], frame.f_locals["waiter"])
+
+
+def _end_wait(thread: threading.Thread, condition: Any, waiter: Any) -> None:
+    """Wake one thread in Condition.wait, and raise Crashed when it has the lock again. Other threads go on waiting."""
+    acquire_again = condition._acquire_restore
+
+    def acquire_and_end(state: object) -> None:
+        acquire_again(state)
+        if threading.current_thread() is thread:
+            raise Crashed
+
+    condition._acquire_restore = acquire_and_end
+    with contextlib.suppress(ValueError, RuntimeError):  # the thread has just been notified
+        condition._waiters.remove(waiter)
+        waiter.release()
 
 
 def wait_for_threads(running: Running, patience: float, limit: float) -> list[threading.Thread]:

@@ -1,0 +1,114 @@
+"""The Raft as a key/value server gets it from `kvraft.api.Make`.
+
+An observer learns what the server and its Raft tell each other, as in lab 2, where the harness is the service. A Raft
+without Kill or CondInstallSnapshot gets these methods, so that any service works with any Raft.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Protocol
+
+from labrpc import ClientEnd
+from raft.api import ApplyCh, ApplyMsg, MakeRaft
+from raft.persister import Persister
+from raft.without_kill import RaftWithoutKill, has_kill
+
+__tracebackhide__ = True
+
+
+class Observer(Protocol):
+    """The methods of raft.observer.Observer that a server's Raft calls."""
+
+    def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None: ...
+
+    def applied(self, server: int, incarnation: int, message: ApplyMsg) -> None: ...
+
+    def made_snapshot(self, server: int, incarnation: int, index: int, snapshot: bytes) -> None: ...
+
+
+class ObservedRaft:
+    """Reports accepted commands and snapshots. All other attributes are read and set on the solution's Raft.
+
+    Refusals and GetState are not reported: a clerk or a handler that polls would fill the journal with them.
+    """
+
+    def __init__(self, rf: Any, instance: tuple[int, int], observer: Observer) -> None:
+        vars(self).update(_rf=rf, _instance=instance, _observer=observer)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._rf, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        setattr(self._rf, name, value)
+
+    def Start(self, command: Any) -> Any:
+        answer = self._rf.Start(command)
+        if not (isinstance(answer, (tuple, list)) and len(answer) == 3 and not answer[2]):
+            self._observer.took(*self._instance, command, answer)
+        return answer
+
+    def Snapshot(self, index: int, snapshot: bytes) -> Any:
+        self._observer.made_snapshot(*self._instance, index, snapshot or b"")
+        return self._rf.Snapshot(index, snapshot)
+
+    def CondInstallSnapshot(self, lastIncludedTerm: int, lastIncludedIndex: int, snapshot: bytes) -> Any:
+        may_install = getattr(self._rf, "CondInstallSnapshot", None)
+        return may_install is None or may_install(lastIncludedTerm, lastIncludedIndex, snapshot)
+
+
+class RaftMaker:
+    """Makes the Raft of one server. Pass it to `kvraft.api.use_raft` while StartKVServer runs.
+
+    `instance` is the server and its incarnation.
+    """
+
+    def __init__(self, make: MakeRaft, instance: tuple[int, int], observer: Observer) -> None:
+        self._make = make
+        self._instance = instance
+        self._observer = observer
+        self._made: Any = None
+        self._observed: ObservedRaft | None = None
+        self.channel = ApplyCh()  # the server's applyCh
+        self.without_kill: RaftWithoutKill | None = None  # the Raft, if it has no Kill
+
+    def __call__(self, peers: Sequence[ClientEnd], me: int, persister: Persister, applyCh: ApplyCh) -> Any:
+        self.channel = applyCh
+        channel = _ObservedChannel(applyCh, self._instance, self._observer)
+        rf = self._made = self._make(peers, me, persister, channel)
+        if not has_kill(rf):
+            self.without_kill = RaftWithoutKill(rf, peers, persister, channel)
+        self._observed = ObservedRaft(self.without_kill or rf, self._instance, self._observer)
+        return self._observed
+
+    def unwrap(self, rf: Any) -> Any:
+        """Return the object that has the RPC handlers of a server's `rf`."""
+        return self._made if rf is self._observed else rf
+
+    def close(self) -> None:
+        """Close the server's applyCh, and crash a Raft without Kill, which its server cannot be expected to do."""
+        self.channel.close()
+        if self.without_kill:
+            self.without_kill.Kill()
+
+
+class _ObservedChannel(ApplyCh):
+    """Passes messages on to a server's applyCh, and reports them to the observer."""
+
+    def __init__(self, channel: ApplyCh, instance: tuple[int, int], observer: Observer) -> None:
+        super().__init__()
+        self._channel = channel
+        self._instance = instance
+        self._observer = observer
+        self._reported = False  # whether the next message was reported, when the Raft put it here in vain
+
+    def put(self, msg: ApplyMsg, block: bool = True, timeout: float | None = None) -> None:
+        if not (self._reported or self._closed):
+            self._observer.applied(*self._instance, msg)
+        self._reported = True
+        self._channel.put(msg, block, timeout)  # may raise queue.Full
+        self._reported = False
+
+    def close(self) -> None:
+        super().close()
+        self._channel.close()

@@ -1,0 +1,73 @@
+"""Commands as observers keep them. The solution can change a command later, so observers keep a summary of it."""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+from collections.abc import Iterator
+from typing import Any
+
+MAX_FIELDS = 10  # of a summary
+MAX_LENGTH = 200  # characters of a field
+
+_PLAIN = frozenset({type(None), bool, int, float, str, bytes})
+
+
+class Unread(str):
+    """The summary of a command that the solution could still change, such as `<Op Append k 7>`.
+
+    `fields` has the command's short strings and numbers that are not zero, by name, or in a sequence by position. The
+    fields of a nested part have names such as `Args.Key`.
+    """
+
+    fields: dict[str, int | str]
+
+    def __new__(cls, text: str, fields: dict[str, int | str] | None = None) -> Unread:
+        summary = super().__new__(cls, text)
+        summary.fields = fields or {}
+        return summary
+
+    __repr__ = str.__str__
+
+    def matches(self, sent: Any) -> bool | None:
+        """Return whether a command from a message (labgob.decode_plain) has these fields, or None if there are none.
+
+        Commands that match can still differ in other fields.
+        """
+        if not self.fields:
+            return None
+        others = dict(_fields(sent))
+        return all(others.get(name) == value for name, value in self.fields.items())
+
+
+def summarize(command: Any) -> Any:
+    """Return a command that cannot change as it is, and any other command as Unread."""
+    if type(command) in _PLAIN or type(command) is Unread:
+        return command
+    fields = dict(itertools.islice(_fields(command), MAX_FIELDS))
+    text = " ".join([type(command).__name__, *(str(value)[:30] for value in fields.values())])
+    return Unread(f"<{text}>", {name: value for name, value in fields.items() if len(str(value)) <= MAX_LENGTH})
+
+
+def _fields(command: Any, prefix: str = "") -> Iterator[tuple[str, int | str]]:
+    """Generate the strings and numbers in a command and in its parts, without zero values."""
+    for name, value in _parts(command).items():
+        if type(value) is str or (type(value) is int and abs(value) < 2**63):
+            if value:
+                yield prefix + name, value
+        elif not prefix:
+            yield from _fields(value, f"{name}.")
+
+
+def _parts(command: Any) -> dict[str, Any]:
+    """Return the parts of a command that labgob sends, without running code of the solution."""
+    if type(command) is dict:
+        return {name: value for name, value in command.copy().items() if type(name) is str}
+    if type(command) in (list, tuple):
+        return {str(position): value for position, value in enumerate(command[:MAX_FIELDS])}
+    if not dataclasses.is_dataclass(type(command)):
+        return {}
+    names = (field.name for field in dataclasses.fields(command) if not field.name.startswith("_"))
+    if hasattr(command, "__dict__"):
+        return {name: command.__dict__.get(name) for name in names}
+    return {name: getattr(command, name, None) for name in names}  # slots
