@@ -55,6 +55,12 @@ def is_lab_3_wanted(config: pytest.Config) -> bool:
     return bool(get_option(config, "--service")) or any(part in expressions for part in SERVICE_PARTS)
 
 
+def is_deselected(config: pytest.Config, test: pytest.Item) -> bool:
+    """Whether -m certainly deselects a test. Its trials are not collected then, which saves time for long runs."""
+    words = re.findall(r"\w+", config.option.markexpr)
+    return bool(words) and "not" not in words and not any(map(test.get_closest_marker, words))
+
+
 def choose_paths(config: pytest.Config) -> list[str]:
     """Return pytest's usual paths if -m and -k may select a lab test there, or else the folder of the lab's own tests.
 

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from labrun import pytest_internals
+
 RACE_SHARE = 0.02  # finds nearly all races within twenty seeds, and costs little time
 
 
@@ -134,29 +136,25 @@ TAKEN_NAMES = pytest.StashKey[list[str]]()
 
 def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
     """Add the options whose names are free, after all other plugins and conftest.py files have added theirs."""
-    groups = [parser._anonymous, *parser._groups]
-    taken = {name for group in groups for option in group.options for name in option.names()}
-    has_names = parser if hasattr(parser, "_opt2dest") else config  # since pytest 9, or before
-    names: dict[str, str] = getattr(has_names, "_opt2dest", {})
+    taken = pytest_internals.option_names(parser)
     group = parser.getgroup("lab", "the Raft lab")
     for name, attributes in OPTIONS.items():
         if name not in taken:
             group.addoption(name, dest=_dest(name), **attributes)
-            names.setdefault(name.strip("-").replace("-", "_"), _dest(name))  # for `config.getoption("raft")`
+            pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
     for ini, about, default in (("raft", f"{RAFT_HELP}, relative to the ini file", ""), ("trials", TRIALS_HELP, "1")):
-        if ini not in parser._inidict:
+        if not pytest_internals.has_ini_setting(parser, ini):
             parser.addini(ini, about, default=default)
-    if "timeout" not in parser._inidict and (config.rootpath / "labrun").is_dir():  # the lab's own ini file contains it
+    is_in_lab = (config.rootpath / "labrun").is_dir()  # the lab's own ini file contains `timeout`
+    if is_in_lab and not pytest_internals.has_ini_setting(parser, "timeout"):
         parser.addini("timeout", "has no effect, because pytest-timeout is not loaded", default="")
 
 
-def release_names(parser: pytest.Parser) -> None:
+def release_names(config: pytest.Config) -> None:
     """Allow a conftest.py in a subfolder, which is found after the command line was read, to add the same options."""
-    named = getattr(getattr(parser, "optparser", None), "_option_string_actions", {})  # pytest 9 keeps one argparse
     for name in OPTIONS:
-        if name in named and named[name].dest == _dest(name):
-            del named[name]
+        pytest_internals.release_option(config, name, _dest(name))
 
 
 def _dest(option: str) -> str:
@@ -167,6 +165,12 @@ def get_option(config: pytest.Config, option: str) -> Any:
     """The value of one of the lab's options. None if it is missing, or if its name belongs to another plugin."""
     value = getattr(config.option, _dest(option), None)
     return None if value is False else value
+
+
+def words_of(config: pytest.Config, option: str) -> list[str]:
+    """The words of one of the lab's options on the command line; empty if it is missing."""
+    value = get_option(config, option)
+    return [] if value is None else [option] if value is True else [option, str(value)]
 
 
 def has_lab_options(config: pytest.Config) -> bool:

@@ -16,9 +16,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labrun import solution
-from labrun.evidence import LockedCalls
 from labrun.hang_watchdog import Watchdog
 from labrun.integrity import Snapshot, check_unchanged
+from labrun.locked_calls import LockedCalls
 from labrun.output_capture import OutputCapture
 from labrun.rule_check import RuleCheck
 from labrun.solution_logging import own_logging

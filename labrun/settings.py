@@ -1,4 +1,4 @@
-"""The settings of a run, from the command line and the ini file, and the command that repeats one trial.
+"""The settings of a run, from the command line and the ini file.
 
 `get_settings` reads them when a lab option is given or a lab test has been collected. In other projects, nothing is
 read. It raises pytest.UsageError for options that contradict each other.
@@ -6,23 +6,19 @@ read. It raises pytest.UsageError for options that contradict each other.
 
 from __future__ import annotations
 
-import os
-import random
-import re
-import shlex
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from labrun import HOME, TESTS, solution
-from labrun.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count
-from labrun.record import Mode, NodeId, Record
+from labrun import HOME, solution
+from labrun.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
+from labrun.record import Mode
+from labrun.seeds import Seeds, read_seeds
 from labrun.service import find_service
 from labrun.solution import Solution
 
@@ -33,23 +29,6 @@ FIXTURE = "make_config"  # a test with this fixture is a lab test
 PARTS = {"2A": "leader election", "2B": "log replication", "2C": "persistence", "2D": "log compaction"}
 SERVICE_PARTS = {"3A": "a key/value service", "3B": "a key/value service with snapshots"}
 ALL_PARTS = PARTS | SERVICE_PARTS
-MAX_SEED = 2**31
-SAVED_SEED, SAVED_FAILURES = "lab/seed", "lab/failed"  # keys in pytest's cache
-
-
-@dataclass(frozen=True)
-class Seeds:
-    """The seeds of a run's trials.
-
-    `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, `only` names the trials of each
-    test that run.
-    """
-
-    first: int
-    only: dict[str, list[int]] | None = None
-
-    def of(self, trial: int) -> int:
-        return self.first + trial
 
 
 @dataclass
@@ -70,7 +49,7 @@ class Settings:
     hunt: Amount | None  # run random scenarios instead of the lab's tests
     picture: bool  # draw each trial, and open the first picture that matters
     taken: list[str]  # options that belong to another plugin or a conftest.py
-    repeatable: list[str]  # words that a repeat command needs in any case, such as --raft
+    repeatable: list[str]  # --raft and --service with their values, for repeat commands
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
 
     @property
@@ -120,7 +99,6 @@ def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:
 # --- reading them --------------------------------------------------------------------------------------------------
 
 _SETTINGS = pytest.StashKey[Settings]()
-_RANDOM_SEED = pytest.StashKey[int]()
 
 
 def get_settings(config: pytest.Config) -> Settings:
@@ -184,14 +162,8 @@ def _read(config: pytest.Config) -> Settings:
         hunt=hunt,
         picture=bool(get_option(config, "--picture")),
         taken=config.stash.get(TAKEN_NAMES, []),
-        repeatable=[word for name in ("--raft", "--service") for word in _given(config, name)],
+        repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],
     )
-
-
-def _given(config: pytest.Config, option: str) -> list[str]:
-    """The words of an option on the command line."""
-    value = get_option(config, option)
-    return [] if value is None else [option] if value is True else [option, str(value)]
 
 
 def _warn(config: pytest.Config, message: str) -> None:
@@ -220,50 +192,6 @@ def _find_service(config: pytest.Config) -> Solution | None:
     return find_service("kvraft", homes[0]) if homes else None
 
 
-# --- seeds ---------------------------------------------------------------------------------------------------------
-
-
-def read_seeds(config: pytest.Config) -> Seeds:
-    """The seeds of a run. Without --seed, they are random, but the same at each call."""
-    workerinput = getattr(config, "workerinput", None)
-    if workerinput is not None:
-        return Seeds(**workerinput["lab_seeds"])
-    seed = get_option(config, "--seed")
-    if seed is None:
-        return Seeds(config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED)))
-    if isinstance(seed, int):
-        return Seeds(seed)
-    cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
-    first = cache.get(SAVED_SEED, None) if cache else None
-    if cache is None or first is None:
-        raise pytest.UsageError(f"--seed {seed}: there is no previous run in this folder")
-    if seed == "last":
-        return Seeds(int(first))
-    failed = cache.get(SAVED_FAILURES, {})
-    if not failed:
-        raise pytest.UsageError("--seed failed: no trial failed in the previous run")
-    return Seeds(int(first), failed)
-
-
-def save_seeds(config: pytest.Config, records: Sequence[Record] = ()) -> None:
-    """Save the seed for `--seed last`, and for `--seed failed` the failed trials.
-
-    These include the trials that this run should have repeated but has not reached.
-    """
-    cache = getattr(config, "cache", None)
-    if cache:
-        seeds = get_settings(config).seeds
-        ran = {(record.test, record.trial) for record in records}
-        failed: dict[str, list[int]] = {}
-        for test, trials in (seeds.only or {}).items():
-            failed[test] = [trial for trial in trials if (test, trial) not in ran]
-        for record in records:
-            if not record.passed:
-                failed.setdefault(record.test, []).append(record.trial)
-        cache.set(SAVED_SEED, seeds.first)
-        cache.set(SAVED_FAILURES, {test: trials for test, trials in failed.items() if trials})
-
-
 # --- folders and the terminal --------------------------------------------------------------------------------------
 
 
@@ -287,36 +215,9 @@ def picture_folder(config: pytest.Config) -> Path:
     return Path(cache.mkdir("lab")) if cache else Path(tempfile.mkdtemp(prefix="raft-lab-"))
 
 
-# --- selecting and repeating trials --------------------------------------------------------------------------------
+if not TYPE_CHECKING:
 
-
-def is_deselected(config: pytest.Config, markers: Callable[[], set[str]]) -> bool:
-    """Whether -m certainly deselects a test. Its trials are not collected then, which saves time for long runs."""
-    words = re.findall(r"\w+", config.option.markexpr)
-    return bool(words) and "not" not in words and not markers() & set(words)
-
-
-def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file: Path) -> str:
-    """The command that repeats one trial of a test in `file`.
-
-    It names the file if the user did. Without a path, pytest runs the lab's own tests (labrun.lab_tests).
-    """
-    words = ["pytest"]
-    if config.args_source is config.ArgsSource.ARGS and not settings.hunt and not file.is_relative_to(TESTS):
-        words += [os.path.relpath(file, config.invocation_params.dir)]
-    if node.part:
-        words += ["-m", node.part]
-    words += ["--hunt", settings.hunt.word] if settings.hunt else ["-k", node.test]
-    words += settings.repeatable
-    omitted = {"--sim", "--paper"} if settings.hunt else set()  # it implies both
-    if settings.sim_check or settings.race_share is not None:  # they imply virtual time
-        omitted.add("--sim")
-    if not settings.sim:  # it has no effect on real threads
-        omitted.add("--schedule")
-    for option in ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule"):
-        if option not in omitted:
-            words += _given(config, option)
-    if config.getini("trials") not in ("", "1") and not settings.hunt:
-        words += ["--trials", "1"]
-    words += ["--seed", str(settings.seeds.of(node.trial))]
-    return shlex.join(words) if sys.platform != "win32" else " ".join(f'"{w}"' if " " in w else w for w in words)
+    def __getattr__(name):
+        if name == "repeat_command":
+            return __import__("labrun.repeat_command").repeat_command.repeat_command
+        raise AttributeError(name)

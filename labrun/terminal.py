@@ -12,16 +12,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from labrun import pytest_internals
 from labrun.lab_tests import explain_empty_selection
 from labrun.options import has_lab_options
 from labrun.record import NodeId, Record, without_numbers
-from labrun.settings import existing_settings, get_settings, repeat_command, report_folder, save_seeds
+from labrun.repeat_command import repeat_command
+from labrun.seeds import save_seeds
+from labrun.settings import existing_settings, get_settings, report_folder
 from labrun.trials_table import counted, repeat_lines, shown_seeds, trials_table
 
 if TYPE_CHECKING:
     from labrun.report import Report
-
-COLUMNS = "what happened"  # the title of the section that --columns adds to a failure's report
 
 
 class Terminal:
@@ -39,7 +40,7 @@ class Terminal:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         if reporter is None or get_settings(self.config).trials > 1:
             return
-        reporter._show_progress_info = False  # these lines show the progress, and a percentage looks like a score
+        pytest_internals.hide_percentage(reporter)  # these lines show the progress, and it looks like a score
         capture = self.config.pluginmanager.getplugin("capturemanager")
         with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
             if reporter.currentfspath is not self._file_of_line:
@@ -70,7 +71,7 @@ class Terminal:
 
     def pytest_runtest_logstart(self) -> None:
         if existing_settings(self.config) and not self._seed_is_saved:
-            save_seeds(self.config)  # now, because the run may be killed
+            save_seeds(self.config, get_settings(self.config).seeds)  # now, because the run may be killed
             self._seed_is_saved = True
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -112,7 +113,7 @@ class Terminal:
 
     def pytest_sessionfinish(self) -> None:
         if self.records:
-            save_seeds(self.config, self.records)
+            save_seeds(self.config, get_settings(self.config).seeds, self.records)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_terminal_summary(self, exitstatus: int) -> Generator[None]:
@@ -131,14 +132,14 @@ class Terminal:
         shown = _first_of_each_kind(failed)
         for report in failed:
             if report not in shown:
-                report._pdbshown = True  # pytest then prints only its line in the short summary
+                pytest_internals.show_in_summary_only(report)
         if s.trials > 1 and failed:
             reporter.stats["failed"] = shown  # after many trials, not even that line
-        if reporter.hasmarkup:
+        if s.columns and reporter.hasmarkup:
+            from labrun.trial_report import colour_columns  # not above, because it imports the whole lab
+
             for report in shown:
-                report.sections = [
-                    (title, _colour(text) if title == COLUMNS else text) for title, text in report.sections
-                ]
+                report.sections = colour_columns(report.sections)
         yield
         if failed:
             reporter.stats["failed"] = failed
@@ -198,9 +199,3 @@ def _has_display() -> bool:
     """Whether a graphical browser can open. Without a display, `webbrowser` would start one in the terminal."""
     names = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
     return sys.platform in ("win32", "darwin") or any(map(os.environ.get, names))
-
-
-def _colour(text: str) -> str:
-    from labwatch.text_timeline import painted  # here, because few runs need it
-
-    return "\n".join(map(painted, text.split("\n")))

@@ -11,25 +11,23 @@ import shlex
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from labrun.isolated.shared_state import shared
 from labrun.record import Cause, Record, facts_of
 from labrun.rule_check import PaperBroken
-from labrun.settings import picture_folder, report_folder, terminal_width
+from labrun.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.solution import SolutionError
-from labrun.terminal import COLUMNS
+from labrun.trial_run import TrialRun
 from labrun.version import digest_of
 from labrun.virtual_time import RaceFound
 from labwatch import Journal
 from labwatch.picture import page, write
-from labwatch.text_timeline import columns
+from labwatch.text_timeline import columns, painted
 
-if TYPE_CHECKING:
-    from labrun.item_runner import ItemRunner
-
+COLUMNS = "what happened"  # the title of the section that --columns adds
 MAX_RACES = 10  # described in full
 MAX_COLUMNS_LINES = 60  # the last lines of --columns
 MAX_COMPARED = 10  # lines of a log
@@ -43,18 +41,20 @@ Section = tuple[str, str]  # title and text
 
 
 class TrialReport:
-    """The report of the trial that `runner` has run. `error` is what the test raised."""
+    """The report of a trial that has ended. `error` is what the test raised."""
 
-    def __init__(self, runner: ItemRunner, record: Record, error: BaseException | None) -> None:
-        self._runner = runner
+    def __init__(
+        self, config: pytest.Config, settings: Settings, run: TrialRun, record: Record, error: BaseException | None
+    ) -> None:
+        self._config = config
+        self._settings = settings
         self._record = record
         self._error = error
-        self._config = runner.item.config
-        self._settings = runner.settings
-        self._journal = runner.execution.journal  # None if the test created no servers, or after many similar failures
-        self._races = runner.execution.races
-        self._rules = runner.rules(failed=not record.passed)
-        self._journal_error = runner.journal_error  # why the journal or its file is missing
+        self._trial = run.trial
+        self._journal = run.journal  # None if the test created no servers, or after many similar failures
+        self._races = run.races
+        self._rules = run.rules
+        self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
 
     def complete(self, report: pytest.TestReport) -> None:
@@ -109,7 +109,7 @@ class TrialReport:
     @cached_property
     def _header(self) -> dict[str, Any]:
         """The fields that describe the trial in its journal (schema: labwatch.journal)."""
-        record, trial = self._record, self._runner.execution.trial
+        record, trial = self._record, self._trial
         origin = self._journal.origin if self._journal else 0.0
         solution = self._settings.solution
         try:
@@ -157,7 +157,7 @@ class TrialReport:
             ("no journal", self._journal_error),
             ("the paper's rules", "\n".join(self._rule_lines())),
             ("data races", self._describe_races()),
-            (COLUMNS, self._columns()),  # labrun.terminal adds colours to the section with this title
+            (COLUMNS, self._columns()),
             *_without_repeated_log(captured_output),
             ("state that servers share without --isolate", "\n".join(shared_state)),
             ("picture", str(picture)),
@@ -168,7 +168,7 @@ class TrialReport:
 
     def _events(self) -> list[str]:
         """Return the test's steps until it ended, and its threads' positions if one waited for a lock or hung."""
-        events = self._runner.execution.trial.events if self._runner.execution.trial else []
+        events = self._trial.events if self._trial else []
         end = next((n for n, line in enumerate(events, 1) if line.endswith(BEFORE_THREADS)), len(events))
         threads = [line for line in events[end:] if THREAD_LINE.match(line)]
         if self._record.cause in HANGS or any("waiting for" in line for line in threads):
@@ -198,6 +198,13 @@ class TrialReport:
             return "\n".join(columns(self._journal, width=width, last=MAX_COLUMNS_LINES, marks=self._marks))
         except Exception as e:
             return _describe_error(e)
+
+
+def colour_columns(sections: Sequence[Section]) -> list[Section]:
+    """Add colours for a terminal to the section of --columns."""
+    return [
+        (title, "\n".join(map(painted, text.split("\n"))) if title == COLUMNS else text) for title, text in sections
+    ]
 
 
 def _without_repeated_log(captured_output: Sequence[Section]) -> list[Section]:

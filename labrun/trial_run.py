@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import Any
 
 from labrun import HARNESS, SERVICE_HARNESS
-from labrun.evidence import LockedCalls
+from labrun.locked_calls import LockedCalls
 from labrun.rule_check import RuleCheck
 from labrun.solution import Solution
 from labsim.race_report import Race
@@ -32,6 +32,7 @@ class TrialRun:
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
+    journal_error: str = field(default="", init=False)  # why the journal is missing
     calls: LockedCalls | None = field(default=None, init=False)  # exists together with the journal
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     races: Sequence[Race] = field(default=(), init=False)

@@ -1,0 +1,98 @@
+"""All uses of pytest's private names. If a new version of pytest changes one, only this module needs to follow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import pytest
+from _pytest.compat import getfuncargnames
+from _pytest.mark import expression
+
+# --- options -------------------------------------------------------------------------------------------------------
+
+
+def option_names(parser: pytest.Parser) -> set[str]:
+    """The options that have been added so far, such as "--seed"."""
+    groups = [parser._anonymous, *parser._groups]
+    return {name for group in groups for option in group.options for name in option.names()}
+
+
+def has_ini_setting(parser: pytest.Parser, name: str) -> bool:
+    return name in parser._inidict
+
+
+def add_option_alias(config: pytest.Config, parser: pytest.Parser, alias: str, dest: str) -> None:
+    """Let `config.getoption(alias)` return the option that is stored as `dest`, unless the alias is taken."""
+    owner = parser if hasattr(parser, "_opt2dest") else config  # since pytest 9, or before
+    getattr(owner, "_opt2dest", {}).setdefault(alias, dest)
+
+
+def release_option(config: pytest.Config, name: str, dest: str) -> None:
+    """Allow the option `name` to be added again, if it is the one that is stored as `dest`."""
+    argparser = getattr(config._parser, "optparser", None)  # only pytest 9 keeps one
+    actions = getattr(argparser, "_option_string_actions", {})
+    if name in actions and actions[name].dest == dest:
+        del actions[name]
+
+
+def selected_markers(markexpr: str, names: Iterable[str]) -> list[str]:
+    """The names for which `-m markexpr` selects a test that has only this marker. Raises SyntaxError."""
+    try:
+        compiled = expression.Expression.compile(markexpr)
+    except getattr(expression, "ParseError", ()) as e:  # before pytest 9
+        raise SyntaxError(str(e)) from None
+    return [name for name in names if compiled.evaluate(lambda marker, /, name=name, **_: marker == name)]
+
+
+# --- tests and fixtures --------------------------------------------------------------------------------------------
+
+
+def collect_function(collector: pytest.Module | pytest.Class, name: str, function: object) -> list[pytest.Item]:
+    """The items of a test function, one for each set of parameters."""
+    return list(collector._genfunctions(name, function))
+
+
+def requested_fixtures(function: Callable[..., object]) -> Sequence[str]:
+    """The names of the fixtures that a function's parameters request."""
+    return getfuncargnames(function)
+
+
+def fixture_arguments(item: pytest.Function) -> dict[str, Any]:
+    """The arguments with which pytest would call a test function."""
+    return {name: item.funcargs[name] for name in item._fixtureinfo.argnames}
+
+
+def fixture_module(user: pytest.Collector | pytest.Metafunc | pytest.Function, name: str) -> str | None:
+    """The name of the module that defines the fixture `name` for a collector or test; None if there is no fixture."""
+    if isinstance(user, pytest.Metafunc):
+        definitions = user._arg2fixturedefs.get(name)
+    elif isinstance(user, pytest.Function):
+        definitions = user._fixtureinfo.name2fixturedefs.get(name)
+    else:
+        definitions = user.session._fixturemanager.getfixturedefs(name, user)
+    return definitions[-1].func.__module__ if definitions else None
+
+
+# --- output --------------------------------------------------------------------------------------------------------
+
+
+def hide_frames(item: pytest.Item, is_hidden: Callable[[str], bool]) -> None:
+    """Remove frames from the item's tracebacks by the paths of their files, unless no frame would remain."""
+    pytest_filter = item._traceback_filter
+
+    def traceback_filter(excinfo: pytest.ExceptionInfo[BaseException]) -> Any:
+        traceback = pytest_filter(excinfo)
+        return traceback.filter(lambda entry: not is_hidden(str(entry.path))) or traceback
+
+    item._traceback_filter = traceback_filter  # type: ignore[method-assign]
+
+
+def hide_percentage(reporter: pytest.TerminalReporter) -> None:
+    """Print no progress, such as `[ 50%]`, at the ends of lines."""
+    reporter._show_progress_info = False
+
+
+def show_in_summary_only(report: pytest.TestReport) -> None:
+    """Print no full report of a failure, only its line in the short summary."""
+    report._pdbshown = True  # type: ignore[attr-defined]
