@@ -22,7 +22,10 @@ HARNESS = (
 )  # fmt: skip
 """The modules that a solution must not change."""
 
-SERVICE_HARNESS = tuple(f"kvraft.{name}" for name in ("api", "config", "history", "linearizability", "workload"))
+SERVICE_HARNESS = (
+    "kvraft.api", "kvraft.clerk_calls", "kvraft.config", "kvraft.contradictions", "kvraft.history",
+    "kvraft.linearizability", "kvraft.operation", "kvraft.workload",
+)  # fmt: skip
 """The same for lab 3."""
 
 TESTS = HOME / "tests" if (HOME / "tests" / "test_2a.py").exists() else HOME / "labrun" / "lab"

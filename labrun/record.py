@@ -12,11 +12,12 @@ from __future__ import annotations
 import re
 import traceback
 from dataclasses import dataclass, replace
-from typing import Any, Literal, NamedTuple, get_args
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
 import msgspec
 import pytest
 
+from labrun import released_names
 from labrun.sanitize import shown
 
 SCHEMA = 2
@@ -83,6 +84,10 @@ class Record:
     solution: str = ""  # a digest of the solution's files
     picture: str | None = None  # its file, relative to the report; an absolute path without a report
     journal: str | None = None  # its file, like `picture`; a .txt file beside it has columns
+    virtual: bool = False  # always follows from `mode`
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "virtual", self.mode == "virtual")
 
     @property
     def passed(self) -> bool:
@@ -193,10 +198,5 @@ def facts_of(e: BaseException) -> str:
         return type(e).__name__
 
 
-def __getattr__(name: str) -> Any:
-    """`repeat_lines` was here when released: workflows in students' repositories import it."""
-    if name == "repeat_lines":
-        from labrun.trials_table import repeat_lines
-
-        return repeat_lines
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

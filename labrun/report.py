@@ -7,7 +7,7 @@ trials that have ended. Its schema, version 2:
      "solution": the value of --raft,   "seed": of the first trial,     "trials_asked": for each test,
      "mode": "real", "virtual" or "isolated",                           "race": whether --race was given,
      "started": UTC, ISO 8601,          "versions": {"python", "platform", "pytest", "raft-lab"},
-     "trials": [one object per line, with the fields of labrun.record.Record, and "virtual": true or false]}
+     "trials": [one object per line, with the fields of labrun.record.Record]}
 
 `records.jsonl` contains the same trials, one per line, for labgrade.
 
@@ -26,10 +26,11 @@ import json
 import platform
 from collections import Counter
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from labrun import released_names
 from labrun.record import SCHEMA, Kind, Record, to_line
 from labrun.version import digest_of, lab_version
 
@@ -90,8 +91,7 @@ class Report:
             file.write(line + b"\n")
         with self.file.open("r+b") as file:
             file.seek(-len(END), 2)
-            virtual = b"true" if record.mode == "virtual" else b"false"  # a field of the first release
-            file.write((b"\n" if self._first else b",\n") + line[:-1] + b',"virtual":' + virtual + b"}" + END)
+            file.write((b"\n" if self._first else b",\n") + line + END)
         self._first = False
         return record
 
@@ -114,3 +114,7 @@ def cut(text: str, most: int) -> str:
         return text
     half = most // 2
     return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from labrun import HOME, solution
+from labrun import HOME, released_names, solution
 from labrun.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
 from labrun.record import Mode
 from labrun.seeds import Seeds, read_seeds
@@ -215,9 +215,5 @@ def picture_folder(config: pytest.Config) -> Path:
     return Path(cache.mkdir("lab")) if cache else Path(tempfile.mkdtemp(prefix="raft-lab-"))
 
 
-if not TYPE_CHECKING:
-
-    def __getattr__(name):
-        if name == "repeat_command":
-            return __import__("labrun.repeat_command").repeat_command.repeat_command
-        raise AttributeError(name)
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

@@ -15,6 +15,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
+from labrun.record import Record
 from labsim import World
 
 NAMES = {
@@ -35,7 +36,7 @@ NAMES = {
     "labrun": "HOME LAB TESTS",
     "labrun.plugin": "make_config",
     "labrun.record": "Record from_line repeat_lines",
-    "labrun.report": "RECORDS Report",
+    "labrun.report": "RECORDS Report write_picture",
     "labrun.scoring": "Counted Scoring Scoring.share",
     "labgrade": "HOME report solution",
     "labgrade.autograder": "main make_zip",
@@ -157,6 +158,7 @@ def test_report_contains_the_released_fields(lab: Lab) -> None:
     (trial, _) = results["trials"]
     assert results.keys() >= set(RESULTS_FIELDS.split())
     assert trial.keys() >= set(TRIAL_FIELDS.split())
+    assert Record(**trial).virtual is trial["virtual"] is True
 
 
 # -- labgrade ----------------------------------------------------------------------------------------------------------

@@ -1,0 +1,42 @@
+"""Aliases for names that a released version of labrun or labgrade offered, and that have moved since.
+
+A module that has lost a name contains `__getattr__ = released_names.lookup(__name__)`. The packages labsim and labwatch
+cannot import labrun, so each has a module of this name for its own aliases.
+"""
+
+from __future__ import annotations
+
+import pkgutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+MOVED = {
+    "labgrade.HOME": "labrun:HOME",
+    "labgrade.report": "labrun.report",
+    "labgrade.solution": "labrun.solution",
+    "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
+    "labrun.report.write_picture": "labrun.released_names:write_picture",
+    "labrun.settings.repeat_command": "labrun.repeat_command:repeat_command",
+}
+"""Released names, and where they are now."""
+
+
+def lookup(module: str) -> Callable[[str], Any]:
+    """Return the `__getattr__` of a module, which imports a moved name when it is first used."""
+
+    def find_moved(name: str) -> Any:
+        if f"{module}.{name}" not in MOVED:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        return pkgutil.resolve_name(MOVED[f"{module}.{name}"])
+
+    return find_moved
+
+
+def write_picture(folder: Path, journal: Any, record: Any, about: dict[str, Any], *, whole: bool) -> Any:
+    """Write a trial's picture below `folder`. Return the record with its name, or with `whole` its whole path."""
+    from labwatch.picture import page, write
+
+    name = f"pictures/{record.file_name}.html"
+    write(folder / name, page(journal.lines(**about)))
+    return record.changed(picture=str(folder / name) if whole else name)
