@@ -50,6 +50,7 @@ from typing import Any, NoReturn, Self, cast
 import labrpc
 from raft.api import ApplyCh, MakeRaft, Raft
 from raft.api import ApplyMsg as ApplyMsg  # for tests that import it from here
+from raft.delays import Delays
 from raft.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from raft.leaks import LeakWarning as LeakWarning
 from raft.observer import NoObserver
@@ -194,7 +195,9 @@ class Config:
         self._endnames: list[list[str]] = [[] for _ in range(n)]  # new at each start, so old instances cannot send
         self._incarnations = [0] * n  # how often each server was started
         interval = SnapShotInterval if snapshot else None
+        self.delays = Delays(self.net, self._endnames, self._note)
         self._services = Services(n, interval, self._apply_failed, self._note, self._observer)
+        self._services.pause = self.delays.pause_service
         self._channels: list[ApplyCh] = []
         self._without_kill: list[RaftWithoutKill] = []  # all instances that have no Kill
 
@@ -454,6 +457,7 @@ class Config:
         self._take_figures()
         kills = [self._start_kill(i, rf) for i, rf in enumerate(self.rafts) if rf]
         self.net.Cleanup()
+        self.delays.close()
         for channel in self._channels:
             channel.close()
         self._await_kills(kills)

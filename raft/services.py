@@ -45,6 +45,7 @@ class Services:
         observer: Observer,
     ) -> None:
         self.max_index = 0  # the highest index that any server has applied
+        self.pause: Callable[[int], None] = lambda server: None  # called after each message, to slow a service down
         self._snapshot_interval = snapshot_interval
         self._fail = fail
         self._note = note
@@ -73,6 +74,7 @@ class Services:
         """
         interval = self._snapshot_interval
         while (m := self._receive(i, incarnation, applyCh)) is not None:
+            self.pause(i)
             error = ""
             if interval is None:
                 if m.CommandValid:

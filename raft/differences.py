@@ -1,0 +1,48 @@
+"""Shorten long values in the message of a failure, so that the part in which they differ remains."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any
+
+MAX_COMMAND = 60  # characters of a command that is shown whole
+CONTEXT = 40  # characters on each side of a difference
+NEIGHBOURS = 3  # entries on each side of an index
+
+
+def describe_command(value: Any) -> str:
+    """Return a command as Go prints it in the lab's messages. Long ones, as in TestRPCBytes2B, are shortened."""
+    return _shorten("<nil>" if value is None else str(value))
+
+
+def describe_commands(commands: Mapping[int, Any]) -> str:
+    """Return commands by server or by index as a dict prints, with long commands shortened."""
+    return f"{{{', '.join(f'{key}: {short_repr(command)}' for key, command in commands.items())}}}"
+
+
+def short_repr(value: Any) -> str:
+    return repr(_shorten(value)) if isinstance(value, str) else _shorten(repr(value))
+
+
+def around_index(log: Mapping[int, Any], index: int) -> str:
+    """Return the entries of a log near an index, with dots for the others."""
+    near = {i: log[i] for i in range(index - NEIGHBOURS, index + NEIGHBOURS + 1) if i in log}
+    before = "..., " if any(i < index - NEIGHBOURS for i in log) else ""
+    after = ", ..." if any(i > index + NEIGHBOURS for i in log) else ""
+    return f"{{{before}{describe_commands(near)[1:-1]}{after}}}"
+
+
+def around_difference(one: str, other: str) -> tuple[str, str]:
+    """Return the parts of two texts near the first character in which they differ, with dots for the rest."""
+    same = len(os.path.commonprefix([one, other]))
+    begin, end = max(0, same - CONTEXT), same + CONTEXT
+
+    def part(text: str) -> str:
+        return f"{'...' if begin else ''}{text[begin:end]}{'...' if len(text) > end else ''}"
+
+    return part(one), part(other)
+
+
+def _shorten(text: str) -> str:
+    return text if len(text) <= MAX_COMMAND else f"{text[:20]}... of {len(text)} characters"
