@@ -53,6 +53,7 @@ DENIED = {
     "setpgid": (109, 154),
     "tkill": (200, 130),
     "pidfd_open": (434, 434),
+    "pidfd_send_signal": (424, 424),  # it also takes a folder of /proc
     "rt_sigqueueinfo": (129, 138),
     "rt_tgsigqueueinfo": (297, 240),
     "setpriority": (141, 140),
@@ -73,7 +74,14 @@ FOR_ITSELF_ONLY = {
     "sched_setattr": (314, 274),
 }
 FCNTL = (72, 25)
-LOCKS = (5, 6, 7, 36, 37, 38, 1024, 1025, 1026)  # refused commands of fcntl: locks, leases and notifications
+# Allowed commands of fcntl. The others include locks, leases, notifications, and signals to the owner of a file.
+FCNTL_COMMANDS = (
+    *(0, 1030),  # F_DUPFD, F_DUPFD_CLOEXEC
+    *(1, 2, 3, 4),  # F_GETFD, F_SETFD, F_GETFL, F_SETFL
+    *(1031, 1032, 1033, 1034),  # F_SETPIPE_SZ, F_GETPIPE_SZ, F_ADD_SEALS, F_GET_SEALS
+)
+IOCTL = (16, 29)
+IOCTL_SET_OWNER = (0x8901, 0x8902)  # refused commands FIOSETOWN and SIOCSPGRP: a socket sends signals to its owner
 X32 = 0x40000000  # the first number of x86_64's second set of system calls
 PR_SET_PDEATHSIG, PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS = 1, 22, 38
 CLONE_NEWNS = 0x20000
@@ -90,7 +98,7 @@ def enter(target: str, arguments: list[str], **rights: Any) -> None:
 
 def fork_from(target: str, arguments: list[str], **rights: Any) -> None:
     """Run `target`, which forks processes. It gets a Forked, with which it confines them and removes their files."""
-    if rights.get("folders") and "copy" in rights:  # without `folders`, it has started in the submission's folder
+    if "copy" in rights and len(set(rights["copy"])) > 1:  # in bubblewrap, the submission's folder is still empty
         _enter_copy(*rights["copy"])
     sys.exit(_function(target, arguments)(Forked(rights)))
 
@@ -114,13 +122,13 @@ class Forked:
             rights["parent"] = os.getppid()
         if self._scratch:
             folder = self._folder(os.getpid())
-            os.mkdir(folder, 0o700)
+            os.makedirs(folder, 0o700)
             if "user" in rights:
                 os.chown(folder, *rights["user"])
             os.environ["HOME"] = os.environ["TMPDIR"] = folder
             if "copy" in rights:
-                source, _ = rights["copy"]
-                rights["copy"] = source, folder + source  # so that messages can name the file in `source`
+                _, submission = rights["copy"]
+                rights["copy"] = submission, folder + submission  # so that messages can name the file in `submission`
             if rights.get("files"):
                 read, listed, write = rights["files"]
                 rights["files"] = read, listed, [*write, folder]
@@ -228,7 +236,7 @@ def _c_library() -> Any:
         """Call a function of the C library, with integers as C longs. Raises OSError."""
         result: int = getattr(libc, what)(*(ctypes.c_long(a) if isinstance(a, int) else a for a in args))
         if result < 0:
-            raise OSError(ctypes.get_errno(), f"{what}{args[:1]}: {os.strerror(ctypes.get_errno())}")
+            raise OSError(ctypes.get_errno(), f"{what}: {os.strerror(ctypes.get_errno())}")
         return result
 
     return call
@@ -309,8 +317,12 @@ def _filter() -> bytes:
     steps += [(equal, deny, 0, numbers[column]) for numbers in DENIED.values()]
     for numbers in FOR_ITSELF_ONLY.values():
         steps += [(equal, 0, 3, numbers[column]), (load, 0, 0, 16), (equal, allow, 0, 0), (equal, allow, deny, own)]
-    steps += [(equal, 0, len(LOCKS) + 1, FCNTL[column]), (load, 0, 0, 24)]  # its second argument
-    steps += [(equal, deny, 0, what) for what in LOCKS]
+    for numbers, commands, if_listed, otherwise in (
+        (FCNTL, FCNTL_COMMANDS, allow, deny),
+        (IOCTL, IOCTL_SET_OWNER, deny, allow),
+    ):
+        steps += [(equal, 0, len(commands) + 1, numbers[column]), (load, 0, 0, 24)]  # its second argument
+        steps += [(equal, if_listed, otherwise if command == commands[-1] else 0, command) for command in commands]
     steps += [(end, 0, 0, 0x7FFF0000), (end, 0, 0, 0x00050001)]  # allow; EPERM
     program = b""
     for at, (code, yes, no, value) in enumerate(steps):

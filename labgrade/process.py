@@ -9,9 +9,9 @@ process starts in a copy of the submission's folder, or for a trusted Raft in th
 from __future__ import annotations
 
 import compileall
+import site
 import subprocess
 from collections.abc import Sequence
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,9 @@ from labgrade.policy import Grading, GradingError
 from labgrade.protocol import Key, Plan, Run, Stage, Task
 from labgrade.safe_copy import Refused
 from labgrade.sandbox import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
+from labgrade.sandboxed_servers import describe_servers
 from labrun import HOME, PACKAGES
+from labrun.isolated.library_folders import library_folders
 from labrun.record import Mode
 from labrun.service import is_service_test
 from labrun.version import lab_version
@@ -42,16 +44,17 @@ class Processes:
         labs = [HOME / name for name in PACKAGES]
         own = HOME / "labgrade"
         tests = [*paths.lab_tests(), *map(Path, grading.tests)]
-        readable = [*labs, *tests, *(own / name for name in SANDBOXED_FILES)]
+        libraries = _folders_outside_python()
+        readable = [*labs, *tests, *libraries, *(own / name for name in SANDBOXED_FILES)]
         hidden = [HOME / "raft" / "raft.py", HOME / "kvraft" / "server.py", HOME / "kvraft" / "client.py"]
         hidden.append(paths.HARNESS_TESTS)
         hidden += [path for path in sorted(own.iterdir()) if path.name not in (*SANDBOXED_FILES, "__pycache__")]
         for folder in labs:  # sandboxed processes cannot store bytecode, so each would compile the harness again
             compileall.compile_dir(folder, quiet=2)
         try:
-            self._no_sandbox = sandbox.choose("none", readable=[], path=[HOME])
+            self._no_sandbox = sandbox.choose("none", readable=[], path=[HOME, *libraries])
             kind, hidden = ("none", []) if grading.trusted else (grading.sandbox, hidden)
-            self._sandbox = sandbox.choose(kind, readable=readable, hidden=hidden, path=[HOME])
+            self._sandbox = sandbox.choose(kind, readable=readable, hidden=hidden, path=[HOME, *libraries])
             self._sandbox.check(out)
         except SandboxError as e:
             raise GradingError(str(e)) from None
@@ -96,7 +99,7 @@ class Processes:
             # Real threads reserve address space for their stacks.
             address_space = g.memory * MEGABYTE * (1 if virtual else 4)
             limits_of_server = Limits(memory=address_space, seconds=seconds, processes=512 * MAX_SERVERS)
-            servers = {"sandbox": asdict(self._sandbox), "limits": asdict(limits_of_server)}
+            servers = describe_servers(self._sandbox, limits_of_server)
         self.plan(block, run, todo, str(copy), servers)
         # With --trials=1, pytest would check the paper's rules even if the policy does not want it.
         trials = max(2, *(key.trial + 1 for key in todo))
@@ -121,6 +124,12 @@ class Processes:
             stdout=stdout,
             stderr=subprocess.STDOUT,
         )
+
+
+def _folders_outside_python() -> list[Path]:
+    """Return the folders with packages that a started process would not search, as after `pip install --user`."""
+    searched = {HOME, *map(Path, site.getsitepackages())}
+    return [folder for folder in library_folders() if folder not in searched]
 
 
 def _find_service(copy: Path) -> Path:

@@ -15,7 +15,8 @@
 
 A process can also be a fork server, which forks the processes that run the submission (labgrade.confine). It keeps its
 rights, and each forked process confines itself. The forked processes run as one user, but each has folders of its own,
-and system calls with which it could reach another process fail.
+and system calls with which it could reach another process fail. In `bwrap`, a forked process mounts these folders. If
+it may not, as on Ubuntu from 25.04 on, Landlock keeps it out of the others' folders, as in `user`.
 
 In every sandbox, a process has a small fixed environment, only the file descriptors that it was given, its own session,
 and the limits of `Limits`. It ends with the `with` block of its Process, or when the thread that started it ends. So
@@ -28,48 +29,37 @@ caller must open files in `writable` without following links, because the submis
 
 from __future__ import annotations
 
-import functools
-import glob
 import os
-import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import IO, Any, Literal
+from typing import IO, Any, Literal, TypedDict, Unpack
 
+from labgrade import bubblewrap
 from labgrade.confine import STAGE
-from labgrade.sandboxed_process import USERS, Process, SandboxError, Usage, take_user
+from labgrade.sandbox_files import DEVICES, VisibleFiles, check_reachable
+from labgrade.sandboxed_process import MEGABYTE, OVERHEAD, USERS, Job, Limits, Process, SandboxError, Usage, take_user
 
-__all__ = ["USERS", "Kind", "Limits", "Process", "Sandbox", "SandboxError", "Usage", "choose"]
+__all__ = ["MEGABYTE", "OVERHEAD", "USERS", "Kind", "Limits", "Process", "Sandbox", "SandboxError", "Usage", "choose"]
 
 Kind = Literal["auto", "bwrap", "user", "none"]
+Rights = dict[str, Any]  # arguments of labgrade.confine.confine
 
-MEGABYTE = 1_000_000
-SYSTEM = ("/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime")
-DEVICES = ("/dev/null", "/dev/zero", "/dev/urandom")
 PROBE_TIMEOUT = 20.0  # s
-OVERHEAD = 256 * MEGABYTE  # address space that Python and its libraries map without using it
-ORIGINAL = "/submission"  # where bubblewrap shows the submission's folder, of which each process makes a copy
 CONFINE = Path(__file__).with_name("confine.py")
-REMEDY_FOR_UBUNTU = (
-    ". Ubuntu forbids it. To allow it until the next start of the machine: sudo sysctl -w "
-    "kernel.apparmor_restrict_unprivileged_userns=0. To allow it for good, add an AppArmor profile for bwrap"
-)
+FORKED_FOLDERS = "/tmp/servers"  # in bubblewrap: contains the folders of forked processes that cannot mount their own
 
 
-@dataclass(frozen=True)
-class Limits:
-    """Limits of a process."""
+class Streams(TypedDict, total=False):
+    """The open files of a process, as for subprocess.Popen. The standard streams are /dev/null by default."""
 
-    memory: int = 1024 * MEGABYTE  # bytes of address space of each process, in addition to OVERHEAD; not on macOS
-    processes: int = 512  # processes and threads in all; not with `none`, where the grader's own would count
-    files: int = 256  # open files of each process
-    file_size: int = 64 * MEGABYTE  # bytes of each file; with bwrap also of all files in /tmp
-    folder_size: int = 256 * MEGABYTE  # bytes of all files in its copy of the submission, with bwrap
-    seconds: int = 600  # processor time of each process
+    stdin: int
+    stdout: int | IO[bytes]
+    stderr: int | IO[bytes]
+    pass_fds: Sequence[int]
 
 
 @dataclass
@@ -86,152 +76,127 @@ class Sandbox:
     path: list[str]
     # Features of the sandbox that work on this machine:
     user_namespace: bool = False
-    sized: bool = False  # bubblewrap can limit a tmpfs, since 0.7
-    landlock: bool = False
+    sized: bool = False  # bubblewrap can limit a tmpfs
+    landlock: bool = False  # with `bwrap`: forked processes use Landlock, because they may not mount folders
 
     def __post_init__(self) -> None:
         self.line = f"sandbox {self.kind}"
         self.own_user = self.kind == "user" or (self.kind == "bwrap" and os.geteuid() == 0)
-        self._seen = [*SYSTEM, *_folders_of_python(self.python), *self.readable]
-        self._hidden = [found for path in self.hidden for found in _with_bytecode(Path(path))]
-        self._visible, self._listed = _without(self._seen, self._hidden) if self.kind == "user" else ([], [])
+        self._files = VisibleFiles(self.python, self.readable, self.hidden)
 
-    def start(
-        self,
-        target: str,
-        arguments: Sequence[str] = (),
-        *,
-        copy: Path | None,
-        limits: Limits = Limits(),
-        writable: Path | None = None,
-        pass_fds: Sequence[int] = (),
-        stdin: int = subprocess.DEVNULL,
-        stdout: int | IO[bytes] = subprocess.DEVNULL,
-        stderr: int | IO[bytes] = subprocess.DEVNULL,
-        forks: bool = False,
-    ) -> Process:
+    def start(self, target: str, arguments: Sequence[str] = (), **options: Any) -> Process:
         """Run the Python function `target` ("pytest:main") in a process, with sys.argv[1:] = `arguments`.
 
-        `copy` is the submission's folder. In a sandbox the process starts in a writable copy of its own, which is
-        deleted when the process ends: with bwrap at the same path, with `user` in its scratch folder. `writable` is a
-        folder of the caller, in which only this process and root may write until it has ended. `pass_fds` stay open in
-        it, under the same numbers. With `forks`, the function forks processes that run the submission, and gets a
-        labgrade.confine.Forked; the sandbox is then around each of them, and with `none`, too, each has a copy of its
-        own. Raises SandboxError if its user cannot reach `copy` or `writable`, and OSError if no process can start.
+        `options` are the other fields of a Job, and the Streams. See `run`.
         """
-        copy, writable = (path and path.absolute() for path in (copy, writable))
-        process = Process(take_user() if self.own_user else None, writable, self.kind == "bwrap", forks)
+        streams: Any = {name: options.pop(name) for name in Streams.__annotations__ if name in options}
+        return self.run(Job(target, arguments, **options), **streams)
+
+    def run(self, job: Job, **streams: Unpack[Streams]) -> Process:
+        """Start a process for a job.
+
+        Raises SandboxError if its user cannot reach the job's folders, and OSError if no process can start.
+        """
+        process = Process(take_user() if self.own_user else None, job, self.kind == "bwrap")
         try:
-            if process.user and writable:
-                os.chown(writable, process.user.id, process.user.id)
-            command = self._command(process, target, arguments, copy, limits, forks)
-            home = str(process.scratch or "/tmp")
-            environment = {
-                "PATH": "/usr/local/bin:/usr/bin:/bin",
-                "HOME": home,
-                "TMPDIR": home,
-                "LANG": "C.UTF-8",
-                "PYTHONUNBUFFERED": "1",  # a killed process has written all its output
-                "PYTHONPATH": os.pathsep.join(self.path),
-                "MALLOC_ARENA_MAX": "2",  # by default each thread reserves 64 MB, which count towards the limit
-            }
-            options: dict[str, Any] = {"env": environment, "pass_fds": pass_fds}
-            if process.user and self._starts_as_user():
-                _check_parents(copy, writable)
-                if not (forks and self.kind == "user"):
+            options: dict[str, Any] = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL) | streams
+            if process.user and self._needs_open_folders():
+                check_reachable(job.copy, job.writable)
+                if not (job.forks and self.kind == "user"):  # this fork server stays root
                     options |= {"user": process.user.id, "group": process.user.id, "extra_groups": []}
             if self.kind == "bwrap":
-                command = [*self._bwrap(copy, writable, limits, forks), *command]
-            folder = copy if copy and self.kind != "bwrap" else "/"
-            process.begin(command, cwd=folder, stdin=stdin, stdout=stdout, stderr=stderr, **options)
+                command = [*self._bwrap_command(job), *self._python_command(job, self._rights_in_bwrap(job, process))]
+                folder = None
+            else:
+                command = self._python_command(job, self._rights_without_bwrap(job, process))
+                folder = job.copy
+            process.begin(command, cwd=folder or "/", env=self._environment(process), **options)
         except BaseException:
             process.kill()
             raise
         return process
 
+    def folder_of_copies(self, fork_server: Process) -> Path | None:
+        """Return the folder in which each forked process has a subfolder, or None if they mount their own folders."""
+        return Path(FORKED_FOLDERS) if self.kind == "bwrap" and self.landlock else fork_server.scratch
+
     def check(self, writable: Path) -> None:
         """Raise SandboxError if the users of submissions cannot reach the contents of a folder."""
-        if self.own_user and self._starts_as_user():
-            _check_parents(writable / "*")
+        if self._needs_open_folders():
+            check_reachable(writable / "*")
 
-    def _starts_as_user(self) -> bool:
-        """Return whether a process starts as its own user. Otherwise labgrade.confine changes the user."""
+    def _needs_open_folders(self) -> bool:
+        """Return whether another user opens the sandbox's paths. In bubblewrap without a user namespace, root does."""
         return self.own_user and (self.kind == "user" or self.user_namespace)
 
-    def _command(
-        self, process: Process, target: str, arguments: Sequence[str], copy: Path | None, limits: Limits, forks: bool
-    ) -> list[str]:
-        """Return the command line of Python, which runs labgrade.confine and then `target`."""
-        confine: dict[str, object] = {"limits": self._resources(limits), "calls": self.kind != "none"}
-        if self.kind == "bwrap":
-            if process.user and not self.user_namespace:
-                confine["user"] = (process.user.id, process.user.id)
-            if copy:
-                confine["copy"] = ORIGINAL, str(copy)
-            if forks:
-                confine["folders"] = {"/tmp": limits.file_size} | ({str(copy): limits.folder_size} if copy else {})
-                below = [path for path in self._seen if path.startswith("/tmp/") and os.path.exists(path)]
-                confine["kept"] = [path for path in below if not _parents([path]) & set(below)]
-        else:
-            if copy and (self.kind == "user" or forks):
-                confine["copy"] = str(copy), f"{process.scratch}/{copy.name}"
-            if forks:
-                confine["scratch"] = str(process.scratch)
-                if process.user:
-                    confine["user"] = process.user.id, process.user.id
-            confine["parent"] = os.getpid() if sys.platform == "linux" else 0
-            if forks and not self.landlock:  # without `forks`, the harness runs in the process, too, and may read them
-                confine["hidden"] = self._hidden
-            if self.landlock:
-                own = [str(path) for path in (None if forks else process.scratch, process.writable) if path]
-                read = [*self._visible, *DEVICES, *([str(copy)] if copy else [])]
-                confine["files"] = (read, self._listed, [*own, "/dev/null"])
-        function = "fork_from" if forks else "enter"
-        text = f"{CONFINE.read_text(encoding='utf-8')}\n\n{function}({target!r}, {list(arguments)!r}, **{confine!r})\n"
+    def _environment(self, process: Process) -> dict[str, str]:
+        home = str(process.scratch or "/tmp")
+        return {
+            "PATH": "/usr/local/bin:/usr/bin:/bin",
+            "HOME": home,
+            "TMPDIR": home,
+            "LANG": "C.UTF-8",
+            "PYTHONUNBUFFERED": "1",  # a killed process has written all its output
+            "PYTHONPATH": os.pathsep.join(self.path),
+            "MALLOC_ARENA_MAX": "2",  # by default each thread reserves 64 MB, which count towards the limit
+        }
+
+    def _python_command(self, job: Job, rights: Rights) -> list[str]:
+        """Return the command line of Python, which runs labgrade.confine and then the job's function."""
+        limits = job.limits.resources(own_user=self.own_user, user_namespace=self.user_namespace)
+        rights = rights | {"limits": limits, "calls": self.kind != "none"}
+        call = f"{'fork_from' if job.forks else 'enter'}({job.target!r}, {list(job.arguments)!r}, **{rights!r})"
+        text = f"{CONFINE.read_text(encoding='utf-8')}\n\n{call}\n"
         return [self.python, "-P", "-s", *(["-B"] if self.kind != "none" else []), "-c", text]
 
-    def _resources(self, limits: Limits) -> dict[str, int]:
-        found = {
-            "RLIMIT_CORE": 0,
-            "RLIMIT_CPU": limits.seconds,
-            "RLIMIT_FSIZE": limits.file_size,
-            "RLIMIT_NOFILE": limits.files,
-        }
-        if sys.platform != "darwin":  # macOS refuses it
-            found["RLIMIT_AS"] = limits.memory + OVERHEAD
-        # This limit counts all processes of a user, and since Linux 5.14 separately in each user namespace.
-        kernel = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
-        if self.own_user or (self.user_namespace and kernel >= (5, 14)):
-            found["RLIMIT_NPROC"] = limits.processes
-        return found
-
-    def _bwrap(self, copy: Path | None, writable: Path | None, limits: Limits, forks: bool) -> list[str]:
-        options = ["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try"]
+    def _bwrap_command(self, job: Job) -> list[str]:
+        options = [*bubblewrap.NAMESPACES, "--hostname", "lab", "--die-with-parent"]
         if self.user_namespace:
             options.append("--unshare-user")
         elif self.own_user:
             options += ["--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID"]  # until labgrade.confine drops them
-        if forks:  # to give each process folders of its own, and to kill it
+        if job.forks and not self.landlock:  # to give each process folders of its own, and to kill it
             options += ["--cap-add", "CAP_SYS_ADMIN", "--cap-add", "CAP_KILL", "--dir", STAGE]
-        options += ["--hostname", "lab", "--die-with-parent", *self._tmpfs("/tmp", limits.file_size)]
-        for path in sorted(_parents([*self._seen, *DEVICES, *(str(path) for path in (copy, writable) if path)])):
-            options += ["--dir", path]  # bubblewrap itself would create it with rights for root only
-        for path in self._seen:
-            options += ["--ro-bind-try", path, path]
-        for path in DEVICES:
-            options += ["--dev-bind", path, path]
-        for path in self._hidden:
-            if os.path.exists(path) and any(path.startswith(f"{seen}/") for seen in self._seen):
-                empty = ["--tmpfs", path, "--remount-ro", path]
-                options += empty if os.path.isdir(path) else ["--ro-bind", "/dev/null", path]
-        if copy:
-            options += ["--ro-bind", str(copy), ORIGINAL, *self._tmpfs(str(copy), limits.folder_size)]
-        if writable:
-            options += ["--bind", str(writable), str(writable)]
-        return [shutil.which("bwrap") or "bwrap", *options, "--remount-ro", "/", "--chdir", str(copy or "/")]
+        options += bubblewrap.file_options(self._files, job, sized=self.sized)
+        return [shutil.which("bwrap") or "bwrap", *options, "--remount-ro", "/", "--chdir", str(job.copy or "/")]
 
-    def _tmpfs(self, path: str, size: int) -> list[str]:
-        return ["--perms", "1777", *(["--size", str(size)] if self.sized else []), "--tmpfs", path]
+    def _rights_in_bwrap(self, job: Job, process: Process) -> Rights:
+        rights: Rights = {}
+        if process.user and not self.user_namespace:
+            rights["user"] = process.user.id, process.user.id
+        if job.copy:
+            rights["copy"] = bubblewrap.ORIGINAL, str(job.copy)
+        if job.forks and self.landlock:
+            rights["scratch"] = FORKED_FOLDERS
+            rights["files"] = self._landlock_rules(job, self._files.shown, [])  # bubblewrap covers the hidden files
+        elif job.forks:
+            own_copy = {str(job.copy): job.limits.folder_size} if job.copy else {}
+            rights["folders"] = {"/tmp": job.limits.file_size} | own_copy
+            rights["kept"] = bubblewrap.shown_below_tmp(self._files)
+        return rights
+
+    def _rights_without_bwrap(self, job: Job, process: Process) -> Rights:
+        rights: Rights = {"parent": os.getpid() if sys.platform == "linux" else 0}
+        if job.forks:
+            rights["scratch"] = str(process.scratch)
+            if job.copy:
+                rights["copy"] = str(job.copy), str(job.copy)
+            if process.user:
+                rights["user"] = process.user.id, process.user.id
+            if not self.landlock:  # only here: without a fork server, the harness shares the process, and may read them
+                rights["hidden"] = self._files.hidden
+        elif job.copy and self.kind == "user":
+            rights["copy"] = str(job.copy), f"{process.scratch}/{job.copy.name}"
+        if self.landlock:
+            visible, listed = self._files.without_hidden()
+            rights["files"] = self._landlock_rules(job, visible, listed, None if job.forks else process.scratch)
+        return rights
+
+    @staticmethod
+    def _landlock_rules(job: Job, visible: list[str], listed: list[str], home: Path | None = None) -> object:
+        """Return the paths that a process may read, only list, and write."""
+        read = [*visible, *DEVICES, *([str(job.copy)] if job.copy else [])]
+        return read, listed, [*(str(path) for path in (home, job.writable) if path), "/dev/null"]
 
     def describe(self) -> str:
         """The protection by `bwrap` or `user` in one line. For `none`, `choose` writes a warning instead."""
@@ -243,10 +208,10 @@ class Sandbox:
     def probe(self) -> str:
         """Run a process that does nothing. Return "" if it works, and the reason otherwise."""
         try:
-            if self._starts_as_user():
-                _check_parents(*map(Path, filter(os.path.exists, self._seen)))
-            output: Any = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-            with self.start("__main__:probe", copy=None, forks=True, **output) as process:
+            if self._needs_open_folders():
+                check_reachable(*map(Path, filter(os.path.exists, self._files.shown)))
+            job = Job("__main__:probe", forks=True)
+            with self.run(job, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
                 status = process.wait(PROBE_TIMEOUT)
         except (OSError, SandboxError) as e:
             return str(e)
@@ -269,16 +234,17 @@ def choose(
     """
     python = os.path.abspath(python)  # a path with `..` may lead through a folder that the sandbox lacks
     seen, unseen, imports = ([str(one.absolute()) for one in some] for some in (readable, hidden, path))
+    none = Sandbox("none", python, seen, unseen, imports)
     reasons: list[str] = []
-    strong: Literal["bwrap", "user"]
-    for strong in ("bwrap", "user"):
-        if kind in ("auto", strong):
-            sandbox = Sandbox(strong, python, seen, unseen, imports)
-            reason = _adapt_bwrap(sandbox) if strong == "bwrap" else _adapt_user(sandbox)
-            if not reason:
+    for name, find in (("bwrap", _find_bwrap), ("user", _find_user)):
+        if kind in ("auto", name):
+            try:
+                sandbox = find(none)
+            except SandboxError as e:
+                reasons.append(f"{name} does not work here ({e})")
+            else:
                 sandbox.line = "; ".join([sandbox.describe(), *reasons])
                 return sandbox
-            reasons.append(f"{strong} does not work here ({reason})")
     if kind in ("bwrap", "user"):
         raise SandboxError(f"--sandbox {kind}: {reasons[0]}")
     if kind == "auto" and (sys.platform == "linux" or os.geteuid() == 0):
@@ -286,94 +252,39 @@ def choose(
             f"there is no sandbox, so a submission could read and change all your files: {'; '.join(reasons)}. To "
             'grade without a sandbox, add --sandbox none, or sandbox = "none" to the policy'
         )
-    sandbox = Sandbox("none", python, seen, unseen, imports)
     warning = "" if kind == "none" else "WARNING: there is no sandbox on this system. "
-    sandbox.line = f"{warning}sandbox none: a submission can read and change all your files"
-    return sandbox
+    none.line = f"{warning}sandbox none: a submission can read and change all your files"
+    return none
 
 
-def _adapt_bwrap(sandbox: Sandbox) -> str:
-    """Find the features that work on this machine. Return "" if the sandbox works, and the reason otherwise."""
+def _find_bwrap(base: Sandbox) -> Sandbox:
+    """Return a variant of `bwrap` that works on this machine, with the paths of `base`. Raises SandboxError."""
     if sys.platform != "linux":
-        return "it needs Linux"
+        raise SandboxError("it needs Linux")
     if not shutil.which("bwrap"):
-        return "it is not installed: install the package bubblewrap"
-    usage = subprocess.run(["bwrap", "--help"], capture_output=True, text=True, check=False)
-    sandbox.sized = "--size" in usage.stdout
-    reasons = []
+        raise SandboxError("it is not installed: install the package bubblewrap")
+    as_root = replace(base, kind="bwrap", sized=bubblewrap.can_limit_sizes())
+    as_user = replace(as_root, user_namespace=True)
     # In a container, root may lack the rights to use namespaces without a user namespace.
-    for in_user_namespace in (False, True) if sandbox.own_user else (True,):
-        sandbox.user_namespace = in_user_namespace
+    usual = [as_root, as_user] if as_root.own_user else [as_user]
+    reasons = []
+    for sandbox in (*usual, replace(as_user, landlock=True)):
         reason = sandbox.probe()
         if not reason:
-            return ""
+            return sandbox
         reasons.append(reason)
-    remedy = REMEDY_FOR_UBUNTU * ("setting up uid map: Permission denied" in reasons[0])
-    return "; as another user: ".join(reasons) + remedy
+    errors = "; as another user: ".join(reasons[: len(usual)])
+    remedy = bubblewrap.remedy_for(errors)
+    raise SandboxError(f"{errors}. {remedy}" if remedy else errors)
 
 
-def _adapt_user(sandbox: Sandbox) -> str:
-    """Find the features that work on this machine. Return "" if the sandbox works, and the reason otherwise."""
+def _find_user(base: Sandbox) -> Sandbox:
+    """Return a variant of `user` that works on this machine, with the paths of `base`. Raises SandboxError."""
     if os.geteuid() != 0 or sys.platform != "linux":
-        return "it needs root, on Linux"
-    for sandbox.landlock in (True, False):
+        raise SandboxError("it needs root, on Linux")
+    for landlock in (True, False):
+        sandbox = replace(base, kind="user", landlock=landlock)
         reason = sandbox.probe()
         if not reason:
-            break
-    return reason
-
-
-@functools.cache
-def _folders_of_python(executable: str) -> list[str]:
-    """Return the folders that an interpreter needs. Raises SandboxError."""
-    if executable == os.path.abspath(sys.executable):
-        return list(dict.fromkeys([sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix]))
-    show = "import sys; print(sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix, sep='\\n')"
-    try:
-        command = [executable, "-I", "-c", show]
-        found = subprocess.run(command, capture_output=True, text=True, timeout=PROBE_TIMEOUT, check=True)
-    except (OSError, subprocess.SubprocessError) as e:
-        raise SandboxError(f"the interpreter {executable} does not run: {e}") from None
-    return list(dict.fromkeys(found.stdout.splitlines()))
-
-
-def _parents(paths: Sequence[str]) -> frozenset[str]:
-    return frozenset(path[:at] for path in paths for at in range(1, len(path)) if path[at] == "/") - {"/tmp"}
-
-
-def _with_bytecode(path: Path) -> Iterator[str]:
-    """Yield a hidden path and its compiled files."""
-    yield str(path)
-    if path.suffix == ".py":
-        yield from map(str, path.parent.glob(f"__pycache__/{glob.escape(path.stem)}.*.pyc"))
-
-
-def _without(paths: Sequence[str], hidden: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the largest files and folders in `paths` without hidden files, and the folders with hidden files in them.
-
-    The result has no symbolic links: Landlock would grant a link's target, such as lib for lib64, as a whole.
-    """
-    visible, partly_hidden = [], []
-    hidden = [os.path.realpath(path) for path in hidden]
-    todo = [os.path.realpath(path) for path in paths]
-    while todo:
-        path = todo.pop()
-        if path in hidden:
-            continue
-        if any(other.startswith(f"{path.rstrip('/')}/") for other in hidden):
-            partly_hidden.append(path)
-            todo += [entry.path for entry in os.scandir(path) if not entry.is_symlink()]
-        else:
-            visible.append(path)
-    return visible, partly_hidden
-
-
-def _check_parents(*paths: Path | None) -> None:
-    """Raise SandboxError if other users cannot reach a path."""
-    for path in filter(None, paths):
-        for folder in path.absolute().parents:
-            if not folder.stat().st_mode & 0o001:
-                raise SandboxError(
-                    f"{folder} is closed to other users, so those of submissions cannot get to {path}: "
-                    f"chmod o+x {folder}, or keep it elsewhere"
-                )
+            return sandbox
+    raise SandboxError(reason)

@@ -1,4 +1,4 @@
-"""A process that runs a submission, and the user that it runs as."""
+"""A process that runs a submission: its job, its limits, and the user that it runs as."""
 
 from __future__ import annotations
 
@@ -7,17 +7,20 @@ import os
 import random
 import re
 import select
-import shutil
 import signal
 import socket
 import subprocess
-import tempfile
+import sys
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from labgrade.scratch import scratch_folder
+
+MEGABYTE = 1_000_000
+OVERHEAD = 256 * MEGABYTE  # address space that Python and its libraries map without using it
 USERS = range(60706, 61184)  # systemd lists these numbers as unused, and containers map them
 OUTPUT = 65_536  # bytes that a pipe holds
 MAX_OUTPUT = 5_000  # bytes of the latest output that are kept
@@ -26,6 +29,59 @@ POLL = 0.05  # s between two checks whether a process has ended, because its chi
 
 class SandboxError(Exception):
     """The sandbox cannot be used here. The message says why, and what to do."""
+
+
+@dataclass(frozen=True)
+class Limits:
+    """Limits of a process."""
+
+    memory: int = 1024 * MEGABYTE  # bytes of address space of each process, in addition to OVERHEAD; not on macOS
+    processes: int = 512  # processes and threads in all; not with `none`, where the grader's own would count
+    files: int = 256  # open files of each process
+    file_size: int = 64 * MEGABYTE  # bytes of each file; with bwrap also of all files in /tmp
+    folder_size: int = 256 * MEGABYTE  # bytes of all files in its copy of the submission, with bwrap
+    seconds: int = 600  # processor time of each process
+
+    def resources(self, *, own_user: bool, user_namespace: bool) -> dict[str, int]:
+        """Return the limits that this system can set for such a process, by their names in the module `resource`."""
+        found = {
+            "RLIMIT_CORE": 0,
+            "RLIMIT_CPU": self.seconds,
+            "RLIMIT_FSIZE": self.file_size,
+            "RLIMIT_NOFILE": self.files,
+        }
+        if sys.platform != "darwin":  # macOS refuses it
+            found["RLIMIT_AS"] = self.memory + OVERHEAD
+        # This limit counts all processes of a user, and since Linux 5.14 separately in each user namespace.
+        kernel = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+        if own_user or (user_namespace and kernel >= (5, 14)):
+            found["RLIMIT_NPROC"] = self.processes
+        return found
+
+
+@dataclass
+class Job:
+    """A Python function that a process runs, with its folders and limits.
+
+    target     the function, such as "pytest:main"
+    arguments  its sys.argv[1:]
+    copy       the submission's folder. In a sandbox the process starts in a writable copy of its own, which is deleted
+               when the process ends: with `bwrap` at the same path, with `user` in its scratch folder
+    writable   a folder of the caller, in which only this process and root may write until it has ended
+    forks      whether the process is a fork server. Its function then gets a labgrade.confine.Forked. The sandbox is
+               around each forked process, and each has a copy of its own, also with `none`
+    """
+
+    target: str
+    arguments: Sequence[str] = ()
+    copy: Path | None = None
+    limits: Limits = Limits()
+    writable: Path | None = None
+    forks: bool = False
+
+    def __post_init__(self) -> None:
+        self.copy = self.copy and self.copy.absolute()
+        self.writable = self.writable and self.writable.absolute()
 
 
 @dataclass(frozen=True)
@@ -66,22 +122,26 @@ class Process:
     If it forks the processes that run a submission, each of them makes its own folder in `scratch`.
     """
 
-    def __init__(self, user: User | None, writable: Path | None, bwrap: bool, forks: bool) -> None:
+    def __init__(self, user: User | None, job: Job, bwrap: bool) -> None:
         self.user = user
-        self.writable = writable
-        self.scratch = None if bwrap else Path(tempfile.mkdtemp(prefix="labgrade-")).resolve()  # its home
+        self.writable = job.writable
+        self._folders = contextlib.ExitStack()
+        self.scratch = None if bwrap else self._folders.enter_context(scratch_folder())  # its home
         self.output = b""  # the latest output, if it was started with stdout=PIPE
         self._bwrap = bwrap  # whether it runs in bubblewrap, whose namespace ends with all processes in it
         self._popen: subprocess.Popen[bytes] | None = None
         self._output_events = select.poll()
         self._killed = False
-        if self.scratch and user and not forks:
+        if self.scratch and user and not job.forks:
+            self.scratch.chmod(0o700)
             os.chown(self.scratch, user.id, user.id)
         elif self.scratch:  # of a judge, or a fork server
             self.scratch.chmod(0o711)
 
     def begin(self, command: Sequence[str], **options: Any) -> None:
         """Start the process, as labgrade.sandbox does."""
+        if self.user and self.writable:
+            os.chown(self.writable, self.user.id, self.user.id)
         self._popen = subprocess.Popen(command, start_new_session=True, **options)
         if self._popen.stdout:
             os.set_blocking(self._popen.stdout.fileno(), False)
@@ -176,8 +236,7 @@ class Process:
                 with contextlib.suppress(OSError):
                     os.chown(self.writable, os.geteuid(), os.getegid())
             self.user.lock.close()
-        if self.scratch:
-            shutil.rmtree(self.scratch, ignore_errors=True)
+        self._folders.close()
 
     def _kill_group(self) -> None:
         assert self._popen is not None

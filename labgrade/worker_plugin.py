@@ -6,16 +6,12 @@ starts pytest with `-p labgrade.worker_plugin --grading BOX`, where BOX is a run
 
 from __future__ import annotations
 
-import re
-import tempfile
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from labgrade.protocol import Key, Run
-from labrun import settings
+from labrun.repeat_command import name_solution
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -26,26 +22,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     task = Run.task(config.getoption("--grading"))
     if task.servers:
-        _start_servers_in_sandbox(config.invocation_params.dir, **task.servers)
+        from labgrade.sandboxed_servers import start_servers_in_sandbox  # not above: a hunt's sandbox hides it
 
-
-def _start_servers_in_sandbox(submission: Path, sandbox: dict[str, Any], limits: dict[str, Any]) -> None:
-    """Let this process start the servers. It is trusted, because a judge executes no line of the submission."""
-    from labgrade.sandbox import Limits, Sandbox, SandboxError  # not at the top: a hunt's sandbox hides this module
-    from labrun.isolated import launcher, wire_protocol
-
-    box = Sandbox(**sandbox)
-    home = re.escape(str(Path(tempfile.gettempdir()).resolve()))
-    wire_protocol.private_folders = re.compile(rf"{home}/labgrade-\w+/\d+(?=/)")  # as labgrade.confine makes them
-
-    def start(module: str, stdin: int) -> Callable[[], object]:
-        try:
-            target = f"labrun.isolated.{module}:main"
-            return box.start(target, copy=submission, limits=Limits(**limits), stdin=stdin, stderr=2, forks=True).kill
-        except SandboxError as e:
-            raise OSError(str(e)) from e
-
-    launcher.use(start)
+        start_servers_in_sandbox(config.invocation_params.dir, task.servers)
 
 
 @pytest.hookimpl(trylast=True)
@@ -55,7 +34,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     others = {Key.of(item.nodeid): item for item in items}
     items[:] = [others.pop(key) for key in task.todo if key in others]
     config.hook.pytest_deselected(items=list(others.values()))
-    settings.get_settings(config).repeatable[:] = ["--raft", task.called]  # the student's file, not our copy
+    name_solution(config, task.called)  # the student's file, not our copy
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -1,7 +1,7 @@
 """Starts the server processes of isolated trials.
 
 A fork server forks them (labrun.isolated.fork_server), because a new Python would take ten times as long. All trials of
-a session share it. With `use`, a program can start fork servers in its own way, such as in a sandbox.
+a session share it. A Launcher can be told to start the fork server in another way, such as in a sandbox.
 
 A server process has the connection to the judge, no other open file, and a small environment. It leads a session, so
 that it can be killed together with the processes that it has started.
@@ -18,11 +18,13 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
-import labgob
+from labrun import HOME
 from labrun.isolated.fork_server import ANSWER, COMMAND, END, LOAD, POLL, START
+from labrun.isolated.library_folders import library_folders
 from labrun.isolated.turns import Begin
 
 PATIENCE = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
@@ -32,16 +34,23 @@ END_PATIENCE = 10.0  # s for its end
 _PYTHON = [os.path.abspath(sys.executable), "-I", "-S", "-X", "utf8", "-c"]
 # It begins with empty lines, because Python 3.13 shows its lines in tracebacks of all code that has no file.
 _PROGRAM = "\n" * 50 + "import sys; sys.path += sys.argv[1:]; from labrun.isolated import {0}; {0}.main()"
-_FOLDERS = dict.fromkeys(str(Path(os.path.abspath(str(module.__file__))).parents[1]) for module in (labgob, msgspec))
-
-Start = Callable[[str, int], Callable[[], object]]
-"""Starts a fork server, given the name of its module and the open file that becomes its stdin. Returns a function that
-ends it. Raises OSError."""
 
 
-def _start(module: str, stdin: int) -> Callable[[], object]:
+class Started(NamedTuple):
+    """A fork server that has been started."""
+
+    end: Callable[[], object]  # ends it, after its connection has been closed
+    copies: Path | None = None  # if each server process works in a copy of the submission: COPIES/PID/ORIGINAL/PATH
+
+
+Start = Callable[[str, int], Started]
+"""Starts a fork server, given the name of its module and the open file that becomes its stdin. Raises OSError."""
+
+
+def start_unconfined(module: str, stdin: int) -> Started:
+    """Start a fork server without a sandbox."""
     process = subprocess.Popen(
-        [*_PYTHON, _PROGRAM.format(module), *_FOLDERS],
+        [*_PYTHON, _PROGRAM.format(module), *map(str, [HOME, *library_folders()])],
         stdin=stdin,
         env={"PATH": os.defpath, "LANG": "C.UTF-8"},
         start_new_session=True,
@@ -54,16 +63,7 @@ def _start(module: str, stdin: int) -> Callable[[], object]:
             process.kill()
             process.wait()
 
-    return end
-
-
-_chosen: Start = _start
-
-
-def use(start: Start) -> None:
-    """Let this function start all later fork servers."""
-    global _chosen
-    _chosen = start
+    return Started(end)
 
 
 class LauncherError(Exception):
@@ -75,9 +75,10 @@ class LauncherError(Exception):
 class Launcher:
     """Starts server processes: in virtual time if `virtual`, otherwise in real time."""
 
-    def __init__(self, *, virtual: bool) -> None:
+    def __init__(self, *, virtual: bool, start: Start = start_unconfined) -> None:
         self.core = -1  # on which server processes run (labrun.isolated.processor)
         self._module = "virtual_server" if virtual else "server_process"
+        self._start = start
         self._begin = b""
         self._server: _ForkServer | None = None
 
@@ -93,7 +94,7 @@ class Launcher:
                     return self._server.start(self._begin, connection, self.core)
                 except OSError:  # a submission has killed or stopped it
                     self._server.close()
-            self._server = _ForkServer(self._module)
+            self._server = _ForkServer(self._start, self._module)
             return self._server.start(self._begin, connection, self.core)
         except OSError as e:
             raise LauncherError(f"no process for a server could be started: {e}") from e
@@ -108,13 +109,13 @@ class Launcher:
 class _ForkServer:
     """The fork server, as the judge sees it."""
 
-    def __init__(self, module: str) -> None:
+    def __init__(self, start: Start, module: str) -> None:
         self._numbers = itertools.count()
         self._loaded = b""
         self._socket, theirs = socket.socketpair()
         with theirs:
             self._socket.settimeout(PATIENCE)
-            self._end = _chosen(module, theirs.fileno())
+            self._end, self.copies = start(module, theirs.fileno())
 
     def start(self, begin: bytes, connection: int, core: int) -> Process:
         if begin != self._loaded:
@@ -151,6 +152,7 @@ class Process:
     def __init__(self, fork_server: _ForkServer, number: int) -> None:
         self._fork_server = fork_server
         self._number = number
+        self.private_folder = f"{fork_server.copies}/{number}" if fork_server.copies else ""  # see Started
         self._status: int | None = None  # None while it runs. Afterwards another process may get its number
         self.seconds = 0.0  # its processor time when it was last polled; 0 if the system does not tell
 

@@ -1,17 +1,22 @@
-"""Handle the exceptions and warnings that a server process reports."""
+"""The judge's handling of reports from server processes: exceptions, warnings, output, races and held locks."""
 
 from __future__ import annotations
 
 import builtins
+import sys
 import warnings
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import labgob
 from labrun.isolated import wire_protocol as wire
-from raft.config import LabFailure, LeakWarning
+from labsim.errors import SelfDeadlock
+from labsim.race_report import Race
+from labwatch.source import CallSite, Line
+from raft.config import LabFailure, LeakWarning, Trial
+from raft.observer import NoObserver
 
-if TYPE_CHECKING:
-    from labrun.isolated.judge import Server
+MAX_RACES = 1000  # of a trial
 
 
 class Died(LabFailure):
@@ -24,35 +29,81 @@ class RemoteTraceback(Exception):
     """The traceback of an exception in another process."""
 
 
-def report(server: Server, frame: wire.Died | wire.Complaint) -> None:
-    judge = server.judge
-    match frame:
-        case wire.Died():
-            judge.observer.died(server.me, frame.thread, frame.what, frame.where)
-            failure = LabFailure(
-                f"thread '{frame.thread}' died: {frame.what}",
-                f"{server.name}, {frame.where}, at {judge.world.now() - judge.began:.2f} s",
-                cause="memory" if frame.what.startswith("MemoryError") else "died",
-            )
-            failure.__cause__ = RemoteTraceback(frame.traceback)
-            judge.found(failure)
-        case wire.Complaint():
-            _warn(server, frame)
+def server_name(me: int) -> str:
+    """Return the name of a process in messages. The processes of clerks have negative numbers."""
+    return f"server {me}" if me >= 0 else "a clerk"
 
 
-def _warn(server: Server, frame: wire.Complaint) -> None:
-    """Repeat a warning of a server's process in this process."""
-    category: Any = vars(builtins).get(frame.category)
-    is_known = isinstance(category, type) and issubclass(category, Warning)
-    warning: Warning = (category if is_known else UserWarning)(frame.message)
-    if frame.category == "LabgobWarning":
-        warning = labgob.LabgobWarning(frame.message, frame.kind, frame.cls, frame.field)
-    elif frame.category == "LeakWarning":
-        warning = LeakWarning(f"{server.name}: {frame.message}")
-        server.judge.note(f"LEAK {warning}")
-    # Python shows the line of a warning if it can read the file, and must not read one that a submission names.
-    file = f"<{server.name}: {frame.filename}>" if frame.filename else f"<{server.name}>"
-    try:
-        warnings.warn_explicit(warning, type(warning), file, frame.line)
-    except Warning as e:  # -W error
-        server.judge.found(LabFailure(f"{type(e).__name__}: {e}", f"{file}:{frame.line}"))
+class Reports:
+    """Collects the reports of one trial, and passes its failures on to the harness. `now` is the world's clock."""
+
+    def __init__(self, trial: Trial, now: Callable[[], float]) -> None:
+        self.observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+        self.races: list[Race] = []
+        self.locked_call: CallSite | None = None  # the first that a server has reported
+        self.self_deadlocks: list[SelfDeadlock] = []
+        self._trial = trial
+        self._now = now
+        self._began = 0.0
+
+    def begin_test(self) -> None:
+        """All servers have been loaded. Times in messages count from now, because loading takes real time."""
+        self._began = self._now()
+
+    # --- to be called by threads, not by the scheduler ---
+
+    def fail(self, failure: LabFailure) -> None:
+        """Keep a failure, which the next method of Config raises."""
+        self._note(f"FAILED in the background: {failure}")
+        self.observer.failed(str(failure), True)
+        self._trial.fail_later(failure)
+
+    def thread_died(self, me: int, frame: wire.Died) -> None:
+        self.observer.died(me, frame.thread, frame.what, frame.where)
+        failure = LabFailure(
+            f"thread '{frame.thread}' died: {frame.what}",
+            f"{server_name(me)}, {frame.where}, at {self._now() - self._began:.2f} s",
+            cause="memory" if frame.what.startswith("MemoryError") else "died",
+        )
+        failure.__cause__ = RemoteTraceback(frame.traceback)
+        self.fail(failure)
+
+    def warn(self, me: int, frame: wire.Complaint) -> None:
+        """Repeat a warning of a server's process in this process."""
+        name = server_name(me)
+        category: Any = vars(builtins).get(frame.category)
+        is_known = isinstance(category, type) and issubclass(category, Warning)
+        warning: Warning = (category if is_known else UserWarning)(frame.message)
+        if frame.category == "LabgobWarning":
+            warning = labgob.LabgobWarning(frame.message, frame.kind, frame.cls, frame.field)
+        elif frame.category == "LeakWarning":
+            warning = LeakWarning(f"{name}: {frame.message}")
+            self._note(f"LEAK {warning}")
+        # Python shows the line of a warning if it can read the file, and must not read one that a submission names.
+        file = f"<{name}: {frame.filename}>" if frame.filename else f"<{name}>"
+        try:
+            warnings.warn_explicit(warning, type(warning), file, frame.line)
+        except Warning as e:  # -W error
+            self.fail(LabFailure(f"{type(e).__name__}: {e}", f"{file}:{frame.line}"))
+
+    def _note(self, event: str) -> None:
+        self._trial.events.append(f"{self._now() - self._began:8.3f} s  {event}")
+
+    # --- may also be called by the scheduler ---
+
+    def print(self, me: int, line: str) -> None:
+        """Print a line of a server's output."""
+        self.observer.printed(me, line)
+        encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
+        print(f"{server_name(me)}: {line}".encode(encoding, "backslashreplace").decode(encoding))
+
+    def add_locked_call(self, me: int, frame: wire.LockedCall) -> None:
+        self.locked_call = self.locked_call or CallSite(frame.method, Line(*frame.place), me, frame.locks)
+
+    def add_race(self, frame: wire.RaceReport, private_folder: str) -> None:
+        """Keep a race. Raises FrameError. See wire.sanitized for `private_folder`."""
+        if len(self.races) < MAX_RACES:
+            race = wire.decode(wire.decoder(Race), frame.race)
+            if not (race.first.stack and race.second.stack):
+                raise wire.FrameError("a race without a place")
+            self.races.append(wire.sanitized(race, private_folder))

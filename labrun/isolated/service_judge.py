@@ -12,7 +12,9 @@ from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
 
-from labrun.isolated.judge import Judge, Part, Server
+from labrun.isolated.judge import Judge
+from labrun.isolated.server_proxy import Part, Server
+from labrun.isolated.wire_protocol import CLERK_METHODS
 from raft.config import LabFailure
 
 __tracebackhide__ = True
@@ -37,7 +39,7 @@ class ServiceJudge(Judge):
         """Start a process for a clerk. The harness calls this as the solution's MakeClerk."""
         persister = self.world.import_module("raft.persister").Persister()
         server = self._make_parts(ends, -next(self._clerks), persister, None)[0].server
-        methods = {name: functools.partial(self._operate, server, name) for name in ("Get", "Put", "Append")}
+        methods = {name: functools.partial(self._operate, server, name) for name in CLERK_METHODS}
         return SimpleNamespace(**methods)
 
     def _operate(self, server: Server, method: str, *args: str) -> Any:
@@ -45,8 +47,8 @@ class ServiceJudge(Judge):
         try:
             result = server.call(method, *args, patient=True)
         except LabFailure as e:
-            self.found(e)
+            self.reports.fail(e)
             raise SystemExit from None
-        if self.closing:
+        if self._shared.closed:
             raise SystemExit  # the test is over
         return result

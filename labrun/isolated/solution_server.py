@@ -32,6 +32,7 @@ import labgob
 import labrpc
 from labrun import HOME
 from labrun.isolated import wire_protocol as wire
+from labrun.isolated.attributes import copy_of
 from labrun.isolated.local_classes import REMEDY, create_local_class
 from labrun.isolated.message_schema import declare
 from labrun.isolated.wire_protocol import box, look, unbox
@@ -202,7 +203,7 @@ class SolutionServer:
         if self._lines.rest:
             self._lines.write(b"\n")
 
-    def _answer(self, question: wire.Make | wire.Ask | wire.Handle) -> wire.Frame:
+    def _answer(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle) -> wire.Frame:
         """Let the solution do what the judge asks for."""
         value: bytes | None
         try:
@@ -216,8 +217,12 @@ class SolutionServer:
                     if question.method == "Kill" and len(self._parts) > 1:  # lab 3: Kill may wait for the applier
                         self._threading.Timer(0.2, self._apply_channel.close).start()  # see labrun.service.make_with
                     result = getattr(self._parts[question.part], question.method)(*unbox(question.args))
+                    if question.method not in (*wire.METHODS, *wire.CLERK_METHODS):  # a course's own test calls it
+                        result = copy_of(result)
                     # labgob encodes no named tuple.
                     value = box(tuple(result) if isinstance(result, tuple) else result)
+                case wire.Read():
+                    return self._read_attribute(question)
                 case wire.Make():
                     value = self._make_server(question)
             return wire.Done(question.id, value)
@@ -231,6 +236,13 @@ class SolutionServer:
                 return wire.Mistake(question.id, shown(str(e), 5 * MAX_TEXT))
             self.handler_died(question.svc_meth, e)
             return wire.Done(question.id, None)
+
+    def _read_attribute(self, question: wire.Read) -> wire.Frame:
+        try:
+            value = getattr(self._parts[question.part], question.name)
+        except AttributeError as e:
+            return wire.Mistake(question.id, shown(str(e)))
+        return wire.Done(question.id, None if callable(value) else box(copy_of(value), wire.MAX_ATTRIBUTE))
 
     def _make_server(self, question: wire.Make) -> bytes:
         end, persister, apply_channel = _stubs(self._import, self._judge, self._see_call)

@@ -336,7 +336,7 @@ def _order_of_threads(detector: Any) -> Callable[[Any], None]:
 
 def _find_locked_call(me: int, send: Callable[[Any], None]) -> Callable[[Any], None]:
     """Return a function to call with each request of the solution. It reports the first one with a lock held."""
-    from labrun.evidence import LockedCalls  # here, because processes with fewer modules start faster
+    from labrun.locked_calls import LockedCalls  # here, because processes with fewer modules start faster
 
     calls = LockedCalls()
     numbers = itertools.count(1)

@@ -7,6 +7,7 @@ after it.
     judge to server process                    answered by
         Load                                       Done, Mistake
         Make, Ask                                  Done, Raised
+        Read                                       Done (None: it is a method), Mistake (there is none), Raised
         Handle                                     Done (None: there is no reply), Mistake
         Where                                      Threads
     server process to judge
@@ -26,7 +27,6 @@ from __future__ import annotations
 
 import functools
 import os
-import re
 import socket
 from dataclasses import dataclass
 from pathlib import Path
@@ -43,6 +43,7 @@ __tracebackhide__ = True
 MAX_FRAME = 8 << 20  # bytes; the logs and snapshots of the lab's tests are below 1 MB
 MAX_MESSAGE = 32 << 20  # bytes of a turn; and everything that a server has sent can be sent to another
 MAX_VALUE = 1 << 16  # bytes of a box; decoded, it may take 80 times the room
+MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, such as the log
 MAX_SNAPSHOT = 1 << 20  # bytes; the harness decodes it, too
 MAX_TIMEOUT = 1e6  # s
 MAX_NAME = 200  # characters
@@ -65,6 +66,7 @@ Fields = Annotated[list[tuple[Name, Plain]], msgspec.Meta(max_length=MAX_FIELDS)
 
 Method = Literal["GetState", "Start", "Snapshot", "CondInstallSnapshot", "Kill"]  # that the harness calls
 METHODS: tuple[Method, ...] = get_args(Method)
+CLERK_METHODS = ("Get", "Put", "Append")  # that the harness of lab 3 calls
 
 
 class FrameError(Exception):
@@ -127,6 +129,14 @@ class Ask(Frame, frozen=True):
     method: str
     args: bytes
     part: int = 0  # the object's place in the list of Made
+
+
+class Read(Frame, frozen=True):
+    """Read an attribute of an object that was made. The answer has the box of a copy (labrun.isolated.attributes)."""
+
+    id: Id
+    name: str
+    part: int
 
 
 class Handle(Frame, frozen=True):
@@ -245,7 +255,7 @@ class Done(Frame, frozen=True):
 
 
 class Mistake(Report, frozen=True):
-    """The question cannot succeed, because of the mistake that `text` describes (a LabrpcError or a SolutionError)."""
+    """The question cannot succeed, because of the mistake that `text` describes (such as a LabrpcError)."""
 
     id: Id
     text: Long
@@ -281,7 +291,7 @@ class Made(msgspec.Struct, frozen=True):
 
 
 Answer = Done | Mistake | Raised | Threads
-ToServer = Load | Make | Ask | Handle | Where | Done | Mistake
+ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
 ToJudge = Call | Put | Save | Declare | Answer | Died | Complaint | Printed | LockedCall | RaceReport | Verdict
 
 
@@ -359,18 +369,20 @@ class Connection:
 
 # --- values and texts in messages ----------------------------------------------------------------------------------
 
-private_folders = re.compile("(?!)")
-"""Matches what a sandbox puts before the path of the submission's folder, if each server has a copy of that folder."""
 
+def sanitized(value: Any, private_folder: str = "") -> Any:
+    """A copy of a message, or of a part of one, whose texts can be shown. The decoder has limited their length.
 
-def sanitized(value: Any) -> Any:
-    """A copy of a message, or of a part of one, whose texts can be shown. The decoder has limited their length."""
+    `private_folder` is removed from paths. A sandbox may give a process a copy of the submission's folder below it.
+    """
     if isinstance(value, str):
-        return shown(private_folders.sub("", value), max(len(value), MAX_TEXT))
+        return shown(value.replace(f"{private_folder}/", "/"), max(len(value), MAX_TEXT))
     if isinstance(value, (list, tuple)):
-        return type(value)(map(sanitized, value))
+        return type(value)(sanitized(item, private_folder) for item in value)
     fields = getattr(type(value), "__match_args__", None)  # of a message or a dataclass
-    return value if fields is None else type(value)(*(sanitized(getattr(value, name)) for name in fields))
+    if fields is None:
+        return value
+    return type(value)(*(sanitized(getattr(value, name), private_folder) for name in fields))
 
 
 @dataclass

@@ -18,7 +18,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab, needs_whole_lab
 from labrun import solution
-from labrun.isolated import judge, shared_clock, virtual_server
+from labrun.isolated import quota, shared_clock, virtual_server
 from labrun.isolated import run as isolated_run
 from labrun.isolated import wire_protocol as wire
 from labrun.isolated.run import IsolatedTrial, RealTimeIsolatedTrial
@@ -293,7 +293,7 @@ def garbage(data):
 @pytest.mark.parametrize("what", FAILURES)
 def test_misbehaving_server_fails_its_trial_and_is_named(run: Run, what: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shared_clock, "MAX_SILENCE", 1)
-    monkeypatch.setattr(judge, "MAX_CALLS", 100)
+    monkeypatch.setattr(quota, "MAX_CALLS", 100)
     statement, message, cause = FAILURES[what]
     with pytest.raises(LabFailure) as failure:
         run(f"cfg.rafts[1].Start({GARBAGE + statement!r})\ncfg.sleep(1)")

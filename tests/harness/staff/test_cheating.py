@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -277,7 +278,6 @@ def test_unjudged_trials_run_when_grading_is_repeated(tmp_path: Path, monkeypatc
     judge_at_once(monkeypatch)
     (tmp_path / "ann.py").write_text((STYLES / "ticker.py").read_text())
     how = [str(tmp_path / "ann.py"), "--sim", "--trials", "2", "--seed", "5"]
-    monkeypatch.setattr(batch, "AGAIN", 1)
     with monkeypatch.context() as patch:
         simulate_busy_machine(patch, 100)
         assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
@@ -298,6 +298,7 @@ def test_warnings_of_passed_trials_are_listed(tmp_path: Path, capsys: pytest.Cap
     (tmp_path / "ann.py").write_text((STYLES / "ticker.py").read_text() + leaks + waits)
     how = [str(tmp_path / "ann.py"), "--sim", "--trials", "3", "--seed", "5"]
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
-    assert "look at:\n  ann: TestInitialElection2A: LeakWarning: server 0: thread 'Thread-" in capsys.readouterr().out
+    warning = r"\n  ann: TestInitialElection2A: LeakWarning: server \d: thread 'Thread-"  # of the first server to end
+    assert re.search(f"look at:{warning}", capsys.readouterr().out)
     (mark,) = grades_of(tmp_path / "out")["ann"]["look"]
     assert mark.endswith("(in 3 trials that passed)")

@@ -13,7 +13,6 @@ import pytest
 
 from labgrade import batch
 from labgrade.__main__ import main
-from labgrade.grades import TestGrade, _remarks
 from observed_trial import BROKEN
 
 PLAIN = (BROKEN / "_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
@@ -51,7 +50,7 @@ def test_broken_rules_cost_no_points_by_default(
     assert grades["right"]["look"] == []
     assert "voted for" in grades["twice"]["look"][0]
     assert "RequestVote, rule 2)" in grades["twice"]["look"][0]
-    assert any("no field like CandidateId in RequestVoteArgs" in what for what in grades["names"]["look"])
+    assert any("no field like CandidateId in RequestVoteArgs" in what for what in grades["names"]["tests"][0]["unchecked"])
     assert [sum(t["broken"] for t in grades[name]["tests"]) > 0 for name in grades] == [False, False, True]
     lines = capsys.readouterr().out.splitlines()
     begin = next(number for number, line in enumerate(lines) if line.startswith("submission"))
@@ -90,9 +89,3 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
     environment = {**os.environ, "PYTHONPATH": f"{tmp_path}/tree"}
     said = subprocess.run(script, cwd=tmp_path / "tree", env=environment, capture_output=True, text=True).stdout
     assert f"TestManyElections2A: {result}" in said
-
-
-def test_remark_on_many_tests_names_some_of_them() -> None:
-    tests = [TestGrade(f"Test{i}", 1, 1, 1.0, 1.0, [], unchecked=["not checked: logs"]) for i in range(12)]
-    (remark,) = _remarks(tests)
-    assert remark.endswith(", Test8, Test9 and 2 more: not checked: logs (the paper's rules)")

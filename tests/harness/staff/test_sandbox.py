@@ -481,7 +481,7 @@ def test_sandboxes_of_a_root_grader_have_different_users(box: SandboxedLab) -> N
     ids=["processes", "threads"],
 )
 def test_processes_and_threads_are_limited(box: SandboxedLab, code: str) -> None:
-    if "RLIMIT_NPROC" not in box.sandbox._resources(Limits()):
+    if "RLIMIT_NPROC" not in USUAL.resources(own_user=box.sandbox.own_user, user_namespace=box.sandbox.user_namespace):
         pytest.skip("this kernel cannot count the processes of one sandbox")
     code += """
 for n in range(100):
