@@ -17,14 +17,14 @@ LAB = [HOME / package for package in ("labgob", "labrpc", "raft", "kvraft")]
 """The folders of the packages that a lab test uses."""
 
 HARNESS = (
-    "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.config", "raft.leaks", "raft.observer",
-    "raft.persister", "raft.services", "raft.threads",
+    "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.command_summary", "raft.config", "raft.delays",
+    "raft.leaks", "raft.observer", "raft.persister", "raft.services", "raft.threads", "raft.without_kill",
 )  # fmt: skip
 """The modules that a solution must not change."""
 
 SERVICE_HARNESS = (
     "kvraft.api", "kvraft.clerk_calls", "kvraft.config", "kvraft.contradictions", "kvraft.history",
-    "kvraft.linearizability", "kvraft.operation", "kvraft.workload",
+    "kvraft.linearizability", "kvraft.observed_raft", "kvraft.operation", "kvraft.workload",
 )  # fmt: skip
 """The same for lab 3."""
 

@@ -6,6 +6,7 @@ read. It raises pytest.UsageError for options that contradict each other.
 
 from __future__ import annotations
 
+import re
 import sys
 import tempfile
 import threading
@@ -70,8 +71,11 @@ class Settings:
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
+        file = self.solution.file
+        is_obvious = file.stem in ("raft", "__init__") or file.stem in re.split(r"[./\\]", self.solution.what)
+        chosen = "" if is_obvious else f"; the Raft is {file.name}"
         taken = f"; used by another plugin or conftest.py: {', '.join(self.taken)}" if self.taken else ""
-        return f"lab: --raft {self.solution.what} --seed {self.seeds.first}{trials}, {self.how}{taken}"
+        return f"lab: --raft {self.solution.what} --seed {self.seeds.first}{trials}, {self.how}{chosen}{taken}"
 
 
 def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:

@@ -3,8 +3,7 @@
 WHAT is one of these:
 
 - a Python file;
-- a folder that offers `Make` in its `__init__.py`. If that file is missing or empty, `raft.py` or `raft/raft.py` is
-  taken;
+- a folder, in which the grader's rules find the Raft (labrun.raft_in_folder);
 - a dotted module name, found where `import` would find it.
 
 `find` looks at files only. `loaded` executes the solution, and afterwards removes it and its own modules from
@@ -15,8 +14,6 @@ next to a solution. Both functions raise SolutionError.
 
 from __future__ import annotations
 
-import ast
-import codecs
 import contextlib
 import difflib
 import functools
@@ -44,7 +41,6 @@ HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade") if n
 PACKAGE_FOLDERS = {"site-packages", "dist-packages"}
 IMPORTERS = (f"{HOME / 'labrun'}{os.sep}", f"{HOME / 'labsim'}{os.sep}", "<")  # their frames say nothing to a student
 MAX_NAMES = 1000  # of imported modules that `likely_files` looks for: a submission may import any number
-UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 class SolutionError(Exception):
@@ -165,13 +161,10 @@ def find(what: str, base: Path) -> Solution:
             raise SolutionError(f"--raft {what}: {path} is not a Python file")
         return Solution(what, NAME, path, False, path.parent, path.parent)
     if path.is_dir():
-        package, raft = path / "__init__.py", path / "raft.py"
-        if package.is_file() and not (raft.is_file() and _is_empty(package)):
-            return Solution(what, NAME, package, True, path.parent, path)
-        for file in (raft, path / "raft" / "raft.py"):  # the second: the folder is a whole tree, as the handout's
-            if file.is_file():
-                return Solution(what, NAME, file, False, file.parent, file.parent)
-        raise SolutionError(f"--raft {what}: the folder {path} holds neither __init__.py nor raft.py")
+        file = path / _find_in_folder(what, path)
+        if file.name == "__init__.py":
+            return Solution(what, NAME, file, True, file.parents[1], file.parent)
+        return Solution(what, NAME, file, False, file.parent, file.parent)
     if path.suffix != ".py" and all(part.isidentifier() for part in what.split(".")):
         return _find_module(what, base)
     similar = difflib.get_close_matches(path.name, [file.name for file in path.parent.glob("*")], n=1)
@@ -179,13 +172,24 @@ def find(what: str, base: Path) -> Solution:
     raise SolutionError(f"--raft {what}: there is no file or folder {path}{advice}")
 
 
-def _is_empty(file: Path) -> bool:
-    """Whether a file contains only comments and docstrings, as the `__init__.py` of the lab's package `raft`."""
+def _find_in_folder(what: str, path: Path) -> str:
+    """The file of the Raft, relative to the folder `path`."""
+    from labrun.raft_in_folder import USUAL_FILES, Folder, TooMuchSource  # a process for one server does without
+
+    folder = Folder.on_disk(path)
     try:
-        body = ast.parse(file.read_bytes()).body
-    except (SyntaxError, ValueError):
-        return False
-    return all(isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) for node in body)
+        found = folder.find_raft()
+    except (TooMuchSource, OSError) as e:
+        problem = str(e) or f"the folder {path} holds too much Python to look for Make in"
+        raise SolutionError(f"--raft {what}: {problem}; name the file of your Raft") from None
+    if found.best:
+        return found.best
+    if found.files:
+        raise SolutionError(f"--raft {what}: several files offer Make; name one of {', '.join(found.files[:10])}")
+    for name in (*USUAL_FILES, "__init__.py"):
+        if name in folder.python:
+            return name  # loading it tells what it defines instead of Make
+    raise SolutionError(f"--raft {what}: the folder {path} holds no Python file that offers Make")
 
 
 def _find_module(what: str, base: Path) -> Solution:
@@ -265,10 +269,8 @@ def _execute(solution: Solution) -> ModuleType:
 
 def load_error(solution: Solution, e: BaseException) -> SolutionError:
     """The error for a solution whose import raised `e`: a line that says what is wrong, then the solution's lines."""
-    if "null bytes" in str(e):
-        for file in (solution.file, *sorted(solution.home.glob("*.py"))):
-            if file.read_bytes().startswith(UTF16_MARKS):
-                return SolutionError(f"cannot load the solution: {file.name} is saved as UTF-16; save it as UTF-8")
+    if "null bytes" in str(e) and (problem := _find_nul_bytes(solution)):
+        return SolutionError(f"cannot load the solution: {problem}")
     frames = [f for f in traceback.extract_tb(e.__traceback__) if not f.filename.startswith(IMPORTERS)]
     lines = "".join(traceback.format_list(frames) + traceback.format_exception_only(e)).rstrip()
     name = type(e).__name__
@@ -283,6 +285,17 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
     return SolutionError(
         f"cannot load the solution {solution.what}: {name} at import{reason and f': {reason}'}\n{lines}"
     )
+
+
+def _find_nul_bytes(solution: Solution) -> str:
+    """Describe the first file with NUL bytes that the solution imports; Python's error does not name it."""
+    from labrun.raft_in_folder import encoding_problem  # a process for one server does without
+
+    clerk = [solution.file.with_name("client.py")] if solution.name == SERVICE else []
+    for file in filter(Path.is_file, (solution.file, *solution.likely_files(), *clerk)):
+        if problem := encoding_problem(file.read_bytes()):
+            return f"{file.name} {problem}"
+    return ""
 
 
 def find_clerk(module: ModuleType, solution: Solution, import_module: Callable[[str], ModuleType]) -> None:

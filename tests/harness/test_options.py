@@ -160,7 +160,7 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
         (["--hunt", "--seed", "failed"], "--hunt already starts with the last failure: remove --seed failed"),
         (["--isolate", "--sim-check"], "--sim-check compares two runs in one process each: remove --isolate"),
         (["--sim", "my.py"], "my.py is a Raft, not a test: write --raft my.py"),
-        (["--raft", "folder"], "--raft folder: the folder */folder holds neither __init__.py nor raft.py"),
+        (["--raft", "folder"], "--raft folder: the folder */folder holds no Python file that offers Make"),
         (["--raft", "mine.py"], "--raft mine.py: there is no file or folder *; did you mean */my.py?"),
         (["--raft", "notes.txt"], "--raft notes.txt: */notes.txt is not a Python file"),
     ],
@@ -448,12 +448,6 @@ def test_solution_can_configure_logging(lab: Lab, how: str) -> None:
     failing = TERM_TEST.replace("2A(", "Fails2A(")
     below = lab.run_quick(how, "--raft=terminal.py", "-k", "TestTermFails", source=failing).stdout.str()
     assert below.count("asked server 0") == 1
-
-
-def test_solution_saved_as_utf16_is_reported(lab: Lab) -> None:
-    (lab.pytester.path / "mine.py").write_text("def Make(*args): ...\n", "utf-16")
-    result = lab.run_quick("--raft", "mine.py")
-    result.stdout.fnmatch_lines(["    cannot load the solution: mine.py is saved as UTF-16; save it as UTF-8"])
 
 
 def test_module_globals_are_reset_between_tests(lab: Lab) -> None:
