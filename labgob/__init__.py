@@ -178,8 +178,11 @@ def RegisterName(name: str, T: type) -> None:
 
 def encode(value: Any) -> bytes:
     """Encode one value, without the length that LabEncoder writes before it. Raises LabgobError."""
+    kind: Any = type(value)
     try:
-        data = _encoder.encode(_pack_value(value) if dataclasses.is_dataclass(value) else _pack_alone(value))
+        data = _encoder.encode(
+            _struct(kind).pack(value) if hasattr(kind, "__dataclass_fields__") else _pack_alone(value)
+        )
     except (KeyError, TypeError, ValueError, OverflowError, RecursionError) as e:  # KeyError: a field was deleted
         path, part, annotation = _find_unencodable(value, "$", None)
         remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"

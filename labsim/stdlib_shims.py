@@ -242,6 +242,18 @@ class Shims:
                 event._cond.notify_all()
                 event._flag = event._was_set = True
 
+        class Started:
+            """A cheaper Event for the state of a Thread, for which no thread waits."""
+
+            _flag = False
+
+            def set(self) -> None:
+                self._flag = True
+
+            def is_set(self) -> bool:
+                s.point("look at an Event")
+                return self._flag
+
         def start(thread: Any) -> None:
             """Start the thread's activity, once."""
             if not thread._initialized:
@@ -261,7 +273,7 @@ class Shims:
             thread._ident = number = simulated.number
             if threading._HAVE_THREAD_NATIVE_ID:
                 thread._native_id = _NATIVE_ID_OFFSET + number
-            thread._started._flag = True  # no thread waits for this Event
+            thread._started.set()
             threading._active[number] = thread
 
         def bootstrap(thread: Any) -> None:
@@ -314,6 +326,7 @@ class Shims:
         if hasattr(threading, "_thread_local_info"):  # from 3.13 on
             threading._thread_local_info = threading.local()
             threading._DeleteDummyThreadOnDel = forget_at_end  # the original needs the `local` in C
+        threading.Thread.__init__ = _with_globals(threading.Thread.__init__, Event=Started)
 
     def _patch_logging(self, module: Any) -> None:
         """The world has its own root logger, which passes its records on to the process's.
@@ -371,6 +384,13 @@ class Shims:
         base.id = hash  # by which it sorts futures before it takes their locks
         # A pool's worker logs whatever ends it, and the end of the world is no error.
         base.LOGGER.addFilter(lambda record: not (record.exc_info and isinstance(record.exc_info[1], Ended)))
+
+
+def _with_globals(function: FunctionType, **replaced: object) -> FunctionType:
+    """A copy of a function that sees other values for some global names."""
+    copy = FunctionType(function.__code__, function.__globals__ | replaced, None, function.__defaults__)
+    copy.__kwdefaults__ = function.__kwdefaults__
+    return copy
 
 
 def _patch_threading_local(module: Any) -> None:

@@ -1,0 +1,62 @@
+"""Greenlets that run simulated threads, one after another, in any world.
+
+Creating and ending a greenlet costs more than the life of a short thread, and a Raft starts thousands of threads. An
+idle greenlet refers to nothing of the world that it has served.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NoReturn
+
+from greenlet import getcurrent, greenlet
+
+MAX_IDLE = 256  # greenlets that are kept between two worlds
+
+Work = Callable[[], greenlet]
+"""A function for a greenlet of the pool to call. It returns the greenlet that runs next."""
+
+
+class GreenletPool:
+    """The idle greenlets of the greenlet `root`. To use one, call `(idle.pop() if idle else spawner).switch(work)`."""
+
+    def __init__(self, root: greenlet) -> None:
+        self.root = root
+        self.idle: list[greenlet] = []
+        self.spawner = greenlet(self._spawn)
+        self.spawner.switch()
+
+    def _spawn(self) -> NoReturn:
+        """The life of the greenlet that starts all others.
+
+        A greenlet begins at the recursion depth of the greenlet that first switches to it. If threads started each
+        other's greenlets, timers that start timers would reach the recursion limit.
+        """
+        works = [self.root.switch()]  # a list that each greenlet empties, because a variable would keep the world
+        while True:
+            works.append(greenlet(self._serve, self.root).switch(works))
+
+    def _serve(self, works: list[Work]) -> NoReturn:
+        """The life of a greenlet."""
+        me = getcurrent()
+        work = works.pop()
+        while True:
+            successor = work()
+            del work
+            me.gr_context = None  # the context variables of a new thread are empty
+            self.idle.append(me)
+            work = successor.switch()
+            del successor
+
+
+_last: GreenletPool | None = None
+
+
+def pool_of_current_greenlet() -> GreenletPool:
+    """Return the pool that the last world used, if that was created in the same greenlet, or else a new one."""
+    global _last
+    if _last is None or _last.root is not getcurrent() or _last.spawner.dead:
+        _last = GreenletPool(getcurrent())
+    while len(_last.idle) > MAX_IDLE:
+        _last.idle.pop().throw()
+    return _last
