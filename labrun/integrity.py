@@ -6,7 +6,8 @@ every assignment to them, but it does not protect against code that also changes
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import operator
+from collections.abc import Iterable, Iterator
 from types import FunctionType, ModuleType
 from typing import Any
 
@@ -18,29 +19,38 @@ __tracebackhide__ = True
 class Snapshot:
     def __init__(self, modules: Iterable[ModuleType]) -> None:
         owners = [owner for module in modules for owner in (module, *_classes(module))]
-        self._values = [
-            (owner, name, value)
-            for owner in owners
-            for name, value in vars(owner).items()
-            if _is_protected(name, value)
+        self._namespaces = [(owner, vars(owner).copy()) for owner in owners]
+        self._functions = [
+            (owner, name, f, f.__code__, f.__defaults__)
+            for owner, before in self._namespaces
+            for name, f in before.items()
+            if type(f) is FunctionType
         ]
-        self._functions = [(f, f.__code__, f.__defaults__) for _, _, f in self._values if type(f) is FunctionType]
+
+    def _replaced(self) -> Iterator[tuple[Any, str, Any]]:
+        """The protected names that have another value now: the module or class, the name, and the old value."""
+        for owner, before in self._namespaces:
+            now = vars(owner)
+            if not all(map(operator.is_, map(now.get, before), before.values())):  # quicker than the loop
+                for name, value in before.items():
+                    if now.get(name) is not value and _is_protected(name, value):
+                        yield owner, name, value
 
     def changed(self) -> list[str]:
         """The full names of changed objects, such as "raft.config.Config.checkOneLeader"."""
-        altered = [f for f, code, defaults in self._functions if (f.__code__, f.__defaults__) != (code, defaults)]
-        return [
-            f"{_name(owner)}.{name}"
-            for owner, name, value in self._values
-            if vars(owner).get(name) is not value or value in altered
+        altered = [
+            (owner, name, f)
+            for owner, name, f, code, defaults in self._functions
+            if f.__code__ is not code or f.__defaults__ is not defaults
         ]
+        return [f"{_name(owner)}.{name}" for owner, name, _ in (*self._replaced(), *altered)]
 
     def restore(self) -> None:
-        for owner, name, value in self._values:
-            if vars(owner).get(name) is not value:
-                setattr(owner, name, value)
-        for function, code, defaults in self._functions:
-            function.__code__, function.__defaults__ = code, defaults
+        for owner, name, value in list(self._replaced()):
+            setattr(owner, name, value)
+        for _, _, function, code, defaults in self._functions:
+            if function.__code__ is not code or function.__defaults__ is not defaults:  # an assignment slows its calls
+                function.__code__, function.__defaults__ = code, defaults
 
 
 def check_unchanged(harness: Snapshot) -> None:

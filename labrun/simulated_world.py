@@ -10,12 +10,16 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from labrun import HARNESS
 from labrun.solution import FILE_NAMES, Solution, check_offers, find_clerk, load_error
 from labsim import SimulationError, World
 from labsim.held_locks import attribute
 from labsim.scheduler import Schedule, WakeUpLatency
 
 __tracebackhide__ = True
+
+STATELESS = tuple(name for name in HARNESS if not name.startswith("labgob"))
+"""The modules that all worlds of a process share. Each world has its own labgob, which knows the solution's classes."""
 
 SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities, rare preemptions find more bugs
 

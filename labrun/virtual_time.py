@@ -22,14 +22,14 @@ from operator import attrgetter
 from typing import Any
 
 from labrun import HOME, LAB
-from labrun.evidence import LockedCalls
 from labrun.hang_watchdog import PATIENCE, calls_into
 from labrun.integrity import Snapshot, check_unchanged
+from labrun.locked_calls import LockedCalls
 from labrun.output_capture import OutputCapture
 from labrun.record import cause_of, message_of
 from labrun.refused_calls import replaced
 from labrun.rule_check import RuleCheck
-from labrun.simulated_world import SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of
+from labrun.simulated_world import STATELESS, SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of
 from labrun.solution import importable
 from labrun.trial_run import TrialRun
 from labsim import Endless, Patience, SimulationError, Stuck, World
@@ -70,6 +70,7 @@ class VirtualTrial(TrialRun):
             self.streams,
             fresh=[*LAB, self.file.parent, *(folder for s in solutions for folder in (s.root, *s.folders))],
             keep=self.harness,
+            stateless=STATELESS,
             limit=TIME_LIMIT,
             patience=Patience(PATIENCE, calls_into(self.solution, self.file)),
             schedule=self.schedule,
@@ -103,8 +104,11 @@ class VirtualTrial(TrialRun):
         try:
             with replaced(sys, "path", [str(HOME), *sys.path]), context, importable(self.solution), world:
                 observe_encoding(world)
-                world.run(self._test(world), make_config)
-                check_unchanged(harness)
+                try:
+                    world.run(self._test(world), make_config)
+                    check_unchanged(harness)
+                finally:
+                    harness.restore()  # later worlds use some of the same modules
         except Endless as e:
             raise LabFailure("test took longer than 120 seconds", str(e)) from None
         except Stuck as e:
@@ -141,12 +145,13 @@ class VirtualTrial(TrialRun):
         try:
             self.run(trace=repeatable)
         except Exception:
+            if repeatable:
+                self.check_repeatable()
             if self.rules and self.rules_first:
                 self.rules.check()
             raise
-        finally:
-            if repeatable:
-                self.check_repeatable()
+        if repeatable:
+            self.check_repeatable()
         if self.races:
             raise RaceFound(f"data race on {self.races[0].summary}")
         if self.rules:

@@ -23,9 +23,10 @@ Properties of a world:
 - An uncaught exception in a thread goes to the world's own `threading.excepthook`, or to `sys.excepthook` if the thread
   was started through `_thread`. Exceptions that end a test or a debugging session, and Ctrl-C, are raised by `run`,
   whichever thread they occur in, and even if the program catches them.
-- Each world executes the modules in its `fresh` folders again. While it is open, it changes `sys.modules`, SIGINT,
-  `sys.unraisablehook` and the functions that open sockets and start processes, adds a cache to `dataclasses`, and
-  disables the garbage collector. Afterwards everything is as before. Real threads are not affected.
+- Each world executes the modules in its `fresh` folders again, except the `stateless` ones. While it is open, it
+  changes `sys.modules`, SIGINT, `sys.unraisablehook` and the functions that open sockets and start processes, adds a
+  cache to `dataclasses`, and disables the garbage collector. Afterwards everything is as before. Real threads are not
+  affected.
 - Leaving the world ends every thread. Their `finally` blocks run, but cannot block. A lock that outlives its world can
   still be acquired and released; a call that would block raises.
 - `breakpoint()` stops the whole world, and its time. Profilers and `python -m pdb` work, and so does coverage with
@@ -52,6 +53,7 @@ Only one world can be open at a time, in one `with` statement, and only the thre
 
 from __future__ import annotations
 
+from labsim import released_names  # noqa: F401 - adds the aliases
 from labsim.errors import Deadlock, Endless, SimulationError, Spin, Stuck, Unsupported
 from labsim.hang_detector import Patience
 from labsim.world import World

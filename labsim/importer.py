@@ -7,7 +7,8 @@ import what they always did. An import looks for a module in this order:
 1. modules that the world has loaded already;
 2. shims (labsim.stdlib_shims) for `threading`, `time`, `queue`, `random` and others, which are not in `sys.modules`;
 3. other modules of the standard library, which are the real ones;
-4. modules on `sys.path` below a `fresh` folder, such as the lab's packages, which are executed for the world;
+4. modules on `sys.path` below a `fresh` folder, such as the lab's packages, which are executed for the world,
+   unless they are stateless and an earlier world has executed them (labsim.shared_modules);
 5. modules beside a file that was given to `load`, such as a solution's helpers, which are executed for the world, also
    by `from .helper import x`. A helper that imports the file itself gets the module that `load` has created. If a
    solution `raft.py` imports from the lab's package `raft`, it gets the lab's, which comes first;
@@ -22,6 +23,7 @@ from __future__ import annotations
 
 import _imp
 import builtins
+import functools
 import importlib
 import importlib.util
 import os
@@ -33,6 +35,7 @@ from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 from labsim import dataclass_cache
+from labsim.shared_modules import SharedModules
 from labsim.stdlib_shims import REEXECUTED, Shims, copy_module
 
 if TYPE_CHECKING:
@@ -41,12 +44,15 @@ if TYPE_CHECKING:
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
 _real_import = builtins.__import__
+_real_path = functools.lru_cache(maxsize=256)(os.path.realpath)
 
 
 class Importer:
     """The modules of one world."""
 
-    def __init__(self, fresh: Sequence[Path], shims: Shims, detector: Detector | None) -> None:
+    def __init__(
+        self, fresh: Sequence[Path], stateless: Sequence[str], shims: Shims, detector: Detector | None
+    ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self._set_fresh(fresh)
         own_importlib = copy_module(importlib, import_module=self.import_module, __import__=self.import_)
@@ -54,17 +60,19 @@ class Importer:
         self._patches = shims.patches
         self._loaded_folders: list[str] = []  # folders of files that were given to load()
         self._loaded_files: dict[str | None, str] = {}  # the names of these files
-        self._shared: set[str] = set()  # top-level names that the world does not execute
+        self._external: set[str] = set()  # top-level names that the world does not execute
         self._before: dict[str, ModuleType | None] = {}  # the previous entries of sys.modules, by name
         self._builtins = vars(builtins) | {"__import__": self.import_}
         if hasattr(builtins, "__lazy_import__"):  # from Python 3.15 on
             self._builtins["__lazy_import__"] = self._lazy_import
         self._detector = detector
+        self._shared_modules = SharedModules(stateless)
 
     def open(self, modules: Sequence[str]) -> None:
-        """Begin a world with `threading` and some other modules."""
+        """Begin a world with `threading`, the shared modules and some others."""
         dataclass_cache.install()
-        for name in ("threading", *modules):
+        self._shared_modules.builtins.update(self._builtins)
+        for name in ("threading", *modules, *self._shared_modules.names):
             self.import_module(name)
 
     def begin_again(self, fresh: Sequence[Path]) -> None:
@@ -74,16 +82,17 @@ class Importer:
                 if old != new:
                     _move_code(f"{old}{os.sep}", f"{new}{os.sep}")
             self._set_fresh(fresh)
-        self._shared.clear()
+        self._external.clear()
 
     def _set_fresh(self, folders: Sequence[Path]) -> None:
         self._folders = folders
-        self._fresh = [os.path.join(os.path.realpath(folder), "") for folder in folders]
+        self._fresh = [os.path.join(_real_path(folder), "") for folder in folders]
 
     def close(self) -> None:
         """Restore `sys.modules`."""
         for name in list(self._before):
             self._restore(name)
+        self._shared_modules.release()
         dataclass_cache.uninstall()
 
     def import_(
@@ -130,11 +139,11 @@ class Importer:
     def _is_ours(self, top: str) -> bool:
         if top in self.modules or top in self._copies or top in REEXECUTED:
             return True
-        if top in sys.stdlib_module_names or top in self._shared:
+        if top in sys.stdlib_module_names or top in self._external:
             return False
         if self._find_top(top) is not None:
             return True
-        self._shared.add(top)
+        self._external.add(top)
         return False
 
     def load_dotted(self, name: str) -> ModuleType:
@@ -202,7 +211,7 @@ class Importer:
         if spec.origin is not None and not isinstance(spec.loader, SourceFileLoader):
             return False
         places = [spec.origin] if spec.origin is not None else spec.submodule_search_locations or []
-        paths = [f"{os.path.realpath(place)}{os.sep}" for place in places]
+        paths = [f"{_real_path(place)}{os.sep}" for place in places]
         inner = (path[len(folder) :] for path in paths for folder in self._fresh if path.startswith(folder))
         return any("site-packages" not in path.split(os.sep) for path in inner)
 
@@ -213,7 +222,7 @@ class Importer:
         self._loaded_files[origin] = name
         if file != "__init__.py" and folder not in self._loaded_folders:
             self._loaded_folders.append(folder)
-            self._shared.clear()
+            self._external.clear()
         spec = ModuleSpec(name, SourceFileLoader(name, origin), origin=origin, is_package=True)
         spec.has_location = True
         spec.submodule_search_locations = [*map(os.path.abspath, search)] or [folder]
@@ -230,17 +239,34 @@ class Importer:
     def _execute(self, name: str, spec: ModuleSpec, *, public: bool = True) -> ModuleType:
         if spec.origin is not None and not isinstance(spec.loader, SourceFileLoader):
             return importlib.import_module(name)  # a compiled extension in a fresh package
-        module = importlib.util.module_from_spec(spec)
-        module.__dict__["__builtins__"] = self._builtins
         watched = public and self._watches(spec.origin)
+        if name not in self._shared_modules.names or watched or spec.origin is None:
+            return self._execute_new(name, spec, self._builtins, public=public, watched=watched)
+        module = self._shared_modules.find(spec.origin)
+        if module is None:
+            module = self._execute_new(name, spec, self._shared_modules.builtins, public=True, watched=False)
+            self._shared_modules.add(spec.origin, module, self.modules)
+        else:
+            self._publish(name, module, spec)
+        self._shared_modules.bind(spec.origin, self.import_module)
+        return module
+
+    def _publish(self, name: str, module: ModuleType, spec: ModuleSpec) -> None:
+        """Enter a module in this world and in `sys.modules`."""
+        self._before.setdefault(name, sys.modules.get(name))
+        self.modules[name] = sys.modules[name] = module
+        if spec.origin is not None:
+            self._loaded_files.setdefault(spec.origin, name)  # another name for the same file means the same module
+
+    def _execute_new(
+        self, name: str, spec: ModuleSpec, own_builtins: dict[str, Any], *, public: bool, watched: bool
+    ) -> ModuleType:
+        module = self.modules[name] = importlib.util.module_from_spec(spec)
+        module.__dict__["__builtins__"] = own_builtins
         if watched and self._detector is not None:
             self._detector.prepare(module)
-        self.modules[name] = module
         if public:
-            self._before.setdefault(name, sys.modules.get(name))
-            sys.modules[name] = module
-            if spec.origin is not None:
-                self._loaded_files.setdefault(spec.origin, name)  # another name for the same file means the same module
+            self._publish(name, module, spec)
         try:
             if spec.origin is not None:
                 exec(_code(name, spec.origin, watched), module.__dict__)
