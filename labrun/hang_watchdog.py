@@ -27,6 +27,7 @@ from typing import Any
 
 import raft.config
 import raft.services
+import raft.without_kill
 from labrun.solution import Solution
 from labsim.hang_detector import Patience
 from labsim.spin_watchdog import in_debugger
@@ -44,7 +45,7 @@ SIGNAL: Any = getattr(signal, "SIGURG", None) if hasattr(signal, "pthread_kill")
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
-    callers = (str(raft.config.__file__), str(raft.services.__file__), str(test))
+    callers = (*(str(module.__file__) for module in (raft.config, raft.services, raft.without_kill)), str(test))
     owns = lru_cache(maxsize=1024)(solution.owns)
 
     def is_call(frame: FrameType) -> bool:

@@ -98,8 +98,5 @@ def ends_the_run(error: BaseException) -> bool:
     That holds for exceptions that are not an Exception, such as Ctrl-C's and pytest's, and for two that are: those that
     quitting a debugger raises.
     """
-    cls = type(error)
-    return not isinstance(error, Exception) or f"{cls.__module__}.{cls.__qualname__}" in _DEBUGGER_EXITS
-
-
-_DEBUGGER_EXITS = frozenset({"bdb.BdbQuit", "_pytest.outcomes.Exit"})
+    bdb, pytest = sys.modules.get("bdb"), sys.modules.get("pytest")
+    return not isinstance(error, Exception) or type(error) in (bdb and bdb.BdbQuit, pytest and pytest.exit.Exception)

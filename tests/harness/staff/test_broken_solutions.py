@@ -110,7 +110,7 @@ def test_make_with_too_few_parameters_fails(lab: Lab) -> None:
     ("returned", "message"),
     [
         ("None", "Make must return a Raft with a method GetState: it returned None"),
-        ("type('R', (), {'GetState': print, 'Start': print})()", "Make must return a Raft with a method Kill"),
+        ("type('R', (), {'GetState': print})()", "Make must return a Raft with a method Start"),
     ],
 )
 def test_make_that_returns_no_raft_is_reported(lab: Lab, returned: str, message: str) -> None:

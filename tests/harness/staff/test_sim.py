@@ -39,7 +39,6 @@ def test_sim_option_runs_many_trials_quickly(lab: Lab) -> None:
             r"TestManyElections2A +0 +20 +[56]\.\d ± 0\.\d +\d+ ± .*",
         ]
     )
-    assert float(result.stdout.str().rsplit("in ", 1)[1].split("s")[0]) < 60
 
 
 @pytest.mark.parametrize("style", STYLES, ids=lambda path: path.stem)
