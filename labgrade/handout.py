@@ -1,7 +1,8 @@
 """Make the folder that students get, a template repository of it, and the folder that an autograder installs.
 
-A handout contains the lab, its tests, the manual's pages for students, and the skeleton as `raft/raft.py`. It does not
-contain solutions, `labgrade` or `tests/harness/staff`. README.md and pyproject.toml come from `labgrade/templates`.
+A handout contains the lab, its tests, the manual's pages for students (labgrade.handout_pages), and the skeleton as
+`raft/raft.py`. It does not contain solutions, `labgrade` or `tests/harness/staff`. README.md and pyproject.toml come
+from `labgrade/templates`.
 
 `.lab.json` stores the lab's version and a digest of each file. `update` uses it to recognise files that the student has
 not changed. It replaces these, or removes them if the new lab lacks them. The student's own files stay, and the
@@ -23,8 +24,9 @@ from string import Template
 from typing import Any
 
 from labgrade.grades_folder import replace_file
+from labgrade.handout_pages import for_handout
 from labgrade.paths import DOCS, HARNESS_TESTS, TOP, lab_tests
-from labgrade.policy import Grading, GradingError, in_words
+from labgrade.policy import Grading, GradingError, in_words, parts_in_words, parts_of
 from labgrade.safe_copy import listed
 from labgrade.scratch import scratch_folder
 from labrun import HOME, PACKAGES, TESTS
@@ -116,12 +118,13 @@ class Handout:
         (to / "docs").mkdir()
         lab_3 = is_service_test(self.part)
         for name in (*PAGES, *(["kvraft.md"] if lab_3 else [])):
-            shutil.copyfile(DOCS / name, to / "docs" / name)
+            page = for_handout((DOCS / name).read_text(encoding="utf-8"))
+            (to / "docs" / name).write_text(page, encoding="utf-8")
         rows = "\n".join(f"| {part} | {ALL_PARTS[part]} | `pytest -m {part}` |" for part in parts)
         rules = in_words(self.grading, self.names) if self.grading else grading_rules
         more = f"\n{GRADED}\n\n{rules}\n" * bool(rules) + HARNESS * self.harness
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
-        _fill_in("README.md", to, parts=rows, more=more, **service)
+        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules, parts), more=more, **service)
         files = {str(path.relative_to(to)): _digest(path) for path in sorted(to.rglob("*")) if path.is_file()}
         for solution in SKELETONS:
             del files[solution]
@@ -231,6 +234,17 @@ def _digest(file: Path) -> str:
     content = file.read_bytes()
     is_text = b"\0" not in content
     return hashlib.sha256(content.replace(b"\r\n", b"\n") if is_text else content).hexdigest()
+
+
+def _say_graded_parts(rules: str, parts: Sequence[str]) -> str:
+    """Say which parts are graded, given the README's rules of grading and the parts that the handout contains."""
+    tests = re.findall(r"^\| (Test\w+) \|", rules, re.MULTILINE)
+    if not tests:
+        return "Your course tells you which parts are graded."
+    said = f"The tests of {parts_in_words(tests)} are graded: see [How you are graded](#how-you-are-graded)."
+    if later := [part for part in parts_of(tests) if part not in parts]:
+        said += f" This handout does not contain {parts_in_words(later)} yet."
+    return said
 
 
 def _read_grading_rules(readme: Path) -> str:

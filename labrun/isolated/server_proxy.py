@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import functools
 import itertools
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -33,7 +32,6 @@ from raft.config import LabFailure
 __tracebackhide__ = True
 
 PATIENCE = 10  # s on the world's clock for an answer to the harness
-MAX_DECODING = 0.05  # s of processor time for a command
 MAX_REPORTS = 100  # exceptions, warnings and leaks of a server that are shown
 MAX_LINES = 10_000  # that a server may print
 MAX_CLASSES = 100  # message classes of a server whose fields the judge keeps
@@ -98,6 +96,7 @@ class Server:
         self.made = False
         self.killed = False  # Kill has returned, so the process may end
         self.failure: LabFailure | None = None  # why its process was ended
+        self.observe: Callable[[wire.ServiceEvent], None] | None = None  # only in lab 3
         self.peers: Sequence[Any] = ()
         self.apply_channel: Any = None
         self.declared: dict[wire.Class, type] = {}  # stand-ins for the classes of its messages
@@ -335,6 +334,10 @@ class Server:
                 if self.apply_channel is None:
                     raise FrameError("a message for applyCh before Make was called")
                 shared.workers.run(functools.partial(self._deliver, frame, self._message(frame)))
+            case wire.Took() | wire.Applied() | wire.MadeSnapshot():
+                if self.observe is None:
+                    raise FrameError(f"a {type(frame).__name__}, which only a server of lab 3 may send")
+                self.observe(frame)
             case wire.Printed():
                 self._lines += 1
                 if self._lines <= MAX_LINES:
@@ -360,10 +363,7 @@ class Server:
         quota.apply(len(put.command if put.odd is None else put.odd))
         if put.odd is not None:
             return wire.Foreign(shown(put.odd))
-        began = time.thread_time()
-        command = wire.unbox(put.command)
-        if time.thread_time() - began > MAX_DECODING:
-            raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
+        command = wire.unbox_command(put.command)
         snapshot = put.snapshot_valid, put.snapshot, put.snapshot_term, put.snapshot_index
         return self._shared.api.ApplyMsg(put.command_valid, command, put.command_index, *snapshot)
 

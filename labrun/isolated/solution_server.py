@@ -120,10 +120,9 @@ class SolutionServer:
         self._verdicts = verdicts
         self._see_call = see_call
         self._lines: Any = _Lines(judge.send)
-        # Makes a server from its ends, number, persister, applyCh and maxraftstate. Returns its `_parts`.
-        self._make: Callable[[Any, int, Any, Any, int], list[Any]]
+        self._raft: Any = None  # the solution's module
+        self._service: Any = None  # in lab 3, a ServiceMaker
         self._parts: list[Any] = []  # the objects with RPC handlers
-        self._apply_channel: Any = None
         self._handlers: Any = None  # a labrpc.Server
         self._class = functools.cache(self._find_class)
         self._reported: BaseException | None = None
@@ -141,13 +140,11 @@ class SolutionServer:
         for module in (self._import("os"), self._import(os.name)):  # os takes _exit from posix
             module._exit = functools.partial(self._exit, module._exit, os.getpid())
         sys.breakpointhook = self._breakpoint
-        raft = load(question.solution())
-        if question.service is None:
-            self._make = lambda ends, me, persister, apply_channel, _: [raft.Make(ends, me, persister, apply_channel)]
-        else:
-            from labrun import service  # here, because processes with fewer modules start faster
+        self._raft = load(question.solution())
+        if question.service is not None:
+            from labrun.isolated.service_process import ServiceMaker  # here, as fewer modules start faster
 
-            self._make = service.make_with(raft, load(question.service.solution()), self._import)
+            self._service = ServiceMaker(self._raft, load(question.service.solution()), self._import, self._judge.send)
 
     def serve(self) -> None:
         """Make the server when the judge asks for it. Other threads answer all later questions."""
@@ -185,9 +182,10 @@ class SolutionServer:
         self._judge.retire()
         leaks = self._import("raft.leaks")
         left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
+        excused = self._service.threads_without_kill() if self._service else []
         with warnings.catch_warnings(record=True) as found:
             warnings.simplefilter("always")
-            list(leaks.warn_of_leaks(left))
+            list(leaks.warn_of_leaks([thread for thread in left if thread not in excused]))
         complaints = [wire.Complaint("LeakWarning", shown(str(warning.message)), "", 0) for warning in found]
         self.end(*complaints, answer)
 
@@ -214,8 +212,8 @@ class SolutionServer:
                     request = self._labrpc.Request(None, question.svc_meth, args_type, question.request, reply_type)
                     value = self._handlers.dispatch(request)
                 case wire.Ask():
-                    if question.method == "Kill" and len(self._parts) > 1:  # lab 3: Kill may wait for the applier
-                        self._threading.Timer(0.2, self._apply_channel.close).start()  # see labrun.service.make_with
+                    if question.method == "Kill" and self._service:
+                        self._service.before_kill()
                     result = getattr(self._parts[question.part], question.method)(*unbox(question.args))
                     if question.method not in (*wire.METHODS, *wire.CLERK_METHODS):  # a course's own test calls it
                         result = copy_of(result)
@@ -248,9 +246,11 @@ class SolutionServer:
         end, persister, apply_channel = _stubs(self._import, self._judge, self._see_call)
         ends = [end(i) for i in range(question.n)]
         saved = persister(question.state, question.snapshot)
-        self._apply_channel = apply_channel()
         self._handlers = self._labrpc.MakeServer()
-        self._parts = self._make(ends, self._me, saved, self._apply_channel, question.maxraftstate)
+        if self._service:
+            self._parts = self._service.make(ends, self._me, saved, question.maxraftstate)
+        else:
+            self._parts = [self._raft.Make(ends, self._me, saved, apply_channel())]
         made = []
         for part in self._parts:
             service = self._labrpc.MakeService(part)

@@ -28,6 +28,7 @@ from __future__ import annotations
 import functools
 import os
 import socket
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args
@@ -46,12 +47,14 @@ MAX_VALUE = 1 << 16  # bytes of a box; decoded, it may take 80 times the room
 MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, such as the log
 MAX_SNAPSHOT = 1 << 20  # bytes; the harness decodes it, too
 MAX_TIMEOUT = 1e6  # s
+MAX_DECODING = 0.05  # s of processor time for a command
 MAX_NAME = 200  # characters
 MAX_FIELDS = 50  # of a message's class
 MAX_REPORT = 100_000  # characters
 MAX_THREADS = 100  # whose places are reported
 
 Id = Annotated[int, msgspec.Meta(ge=0)]
+Size = Annotated[int, msgspec.Meta(ge=0, le=MAX_FRAME)]  # bytes
 Name = Annotated[str, msgspec.Meta(max_length=MAX_NAME)]
 Text = Annotated[str, msgspec.Meta(max_length=MAX_TEXT)]
 Long = Annotated[str, msgspec.Meta(max_length=5 * MAX_TEXT)]  # tracebacks
@@ -198,6 +201,35 @@ class Save(Frame, frozen=True):
     snapshot: Snapshot | None
 
 
+class Summary(msgspec.Struct, frozen=True, array_like=True):
+    """A command of lab 3 (raft.command_summary): the box of a plain value, or the box of a text, with fields."""
+
+    value: Value
+    fields: Annotated[dict[Name, int | Name], msgspec.Meta(max_length=MAX_FIELDS)] | None = None
+
+
+class Took(Frame, frozen=True):
+    """In lab 3, the server's Raft has accepted a command. `place`: its index and term, if Start's answer was valid."""
+
+    command: Summary
+    place: tuple[int, int] | None
+
+
+class Applied(Frame, frozen=True):
+    """In lab 3, the Raft has put a message on its server's applyCh: a command, a snapshot, or neither."""
+
+    index: int
+    command: Summary | None = None
+    snapshot_size: Size | None = None
+
+
+class MadeSnapshot(Frame, frozen=True):
+    """In lab 3, the server has given its Raft a snapshot."""
+
+    index: int
+    size: Size
+
+
 class Died(Report, frozen=True):
     """An exception has ended a thread, or a handler. `where` is its innermost line."""
 
@@ -292,7 +324,9 @@ class Made(msgspec.Struct, frozen=True):
 
 Answer = Done | Mistake | Raised | Threads
 ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
-ToJudge = Call | Put | Save | Declare | Answer | Died | Complaint | Printed | LockedCall | RaceReport | Verdict
+ServiceEvent = Took | Applied | MadeSnapshot
+Finding = Died | Complaint | Printed | LockedCall | RaceReport | Verdict
+ToJudge = Call | Put | Save | Declare | Answer | ServiceEvent | Finding
 
 
 _ENCODER = msgspec.msgpack.Encoder()
@@ -423,6 +457,15 @@ def unbox(data: bytes) -> Any:
         return labgob.decode(data, _Box).Value
     except labgob.LabgobError as e:
         raise FrameError(f"a value that labgob does not know: {shown(str(e), 200)}") from None
+
+
+def unbox_command(data: bytes) -> Any:
+    """The command in a box. Raises FrameError, also if it takes long to decode: a server may send many."""
+    began = time.thread_time()
+    command = unbox(data)
+    if time.thread_time() - began > MAX_DECODING:
+        raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
+    return command
 
 
 def look(value: Any) -> str:

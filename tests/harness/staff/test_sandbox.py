@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import errno
+import functools
 import os
+import re
 import select
 import shutil
 import signal
@@ -19,8 +22,9 @@ from typing import IO
 
 import pytest
 
-from labgrade import sandbox, sandboxed_process
+from labgrade import bubblewrap, sandbox, sandboxed_process
 from labgrade.sandbox import Limits, Sandbox, SandboxError, choose
+from labgrade.scratch import scratch_folder
 
 HOME = Path(sandbox.__file__).parents[1]
 TIME = 60.0  # s after which a process counts as hanging
@@ -59,6 +63,7 @@ def fork(forked):
 """
 
 
+@functools.cache
 def python_for_other_users() -> str:
     """Return a Python that other users can run. The Python of the tests may be in a home folder."""
     for python in (sys.executable, "/usr/bin/python3", "/usr/local/bin/python3"):
@@ -76,6 +81,7 @@ def python_for_other_users() -> str:
     pytest.skip("no Python 3.11 or newer that other users can run")
 
 
+@functools.cache
 def can_make_namespaces() -> bool:
     """Return False for root in a container, where only other users can create namespaces."""
     return (
@@ -83,6 +89,7 @@ def can_make_namespaces() -> bool:
     )
 
 
+@functools.cache
 def bubblewrap_works() -> bool:
     """Return whether bubblewrap works at all, with simple arguments."""
     command = [
@@ -165,23 +172,55 @@ class SandboxedLab:
 
 @pytest.fixture
 def root() -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(prefix="lab-", dir="/var/tmp") as folder:  # each sandbox has a /tmp of its own
-        os.chmod(folder, 0o755)
-        yield Path(folder)
+    with scratch_folder(Path("/var/tmp")) as folder:  # each sandbox has a /tmp of its own
+        yield folder
 
 
-@pytest.fixture(params=["bwrap", "user", "bwrap, forked", "user, forked"])
+def imitate_bubblewrap(folder: Path, script: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Put a shell script in the place of bubblewrap. The real one is $BWRAP there."""
+    (folder / "bin").mkdir()
+    (folder / "bin" / "bwrap").write_text(f"#!/bin/sh\nBWRAP={shutil.which('bwrap')}\n{script}\n")
+    (folder / "bin" / "bwrap").chmod(0o755)
+    monkeypatch.setenv("PATH", str(folder / "bin"), prepend=os.pathsep)
+
+
+# Like Ubuntu from 25.04 on: the programs that bubblewrap starts have no capabilities.
+WITHOUT_CAPABILITIES = """
+for argument do
+    shift
+    [ "$argument" = --cap-add ] && argument=--cap-drop
+    set -- "$@" "$argument"
+done
+exec $BWRAP --cap-drop ALL "$@"
+"""
+KINDS = [  # a grading uses the forked ones; a hunt, the others
+    "bwrap",
+    "bwrap, forked",
+    pytest.param("bwrap, forked, Landlock", marks=pytest.mark.release),
+    pytest.param("user", marks=pytest.mark.release),
+    pytest.param("user, forked", marks=pytest.mark.release),
+]
+
+
+@pytest.fixture(params=KINDS)
 def box(request: pytest.FixtureRequest, root: Path) -> SandboxedLab:
     kind, _, forked = request.param.partition(", ")
     if kind == "user" and os.geteuid() != 0:
         pytest.skip("only root can give users of their own")
-    python = python_for_other_users() if kind == "user" or not can_make_namespaces() else sys.executable
+    is_variant = "Landlock" in forked
+    needs_open_python = kind == "user" or is_variant or not can_make_namespaces()
+    python = python_for_other_users() if needs_open_python else sys.executable
     try:
-        return SandboxedLab(root, kind, python, bool(forked))
+        box = SandboxedLab(root, kind, python, bool(forked))
     except SandboxError as e:
         if kind == "user" or bubblewrap_works():
             raise  # bubblewrap works, so this is a bug of the lab
         pytest.skip(str(e))
+    if is_variant:
+        box.sandbox = dataclasses.replace(box.sandbox, user_namespace=True, landlock=True)
+        if reason := box.sandbox.probe():
+            pytest.skip(reason)
+    return box
 
 
 @pytest.fixture
@@ -439,6 +478,28 @@ def test_sandboxes_cannot_communicate_through_shared_files(box: SandboxedLab) ->
     assert (watched, others) == ("-1 -1", "flags 1")
 
 
+def test_sandbox_cannot_let_a_socket_signal_another_process(box: SandboxedLab) -> None:
+    """The other process is a child of the sandboxed one. A socket sends signals to its owner."""
+    code = """
+        import fcntl, struct
+        ours, theirs = socket.socketpair()
+        child = os.fork()
+        if child == 0:
+            theirs.recv(1)
+            os._exit(0)
+        F_SETOWN_EX, F_OWNER_PID, FIOSETOWN, SIOCSPGRP = 15, 1, 0x8901, 0x8902
+        refused(fcntl.fcntl, ours, fcntl.F_SETOWN, child)
+        refused(fcntl.fcntl, ours, F_SETOWN_EX, struct.pack("ii", F_OWNER_PID, child))
+        refused(fcntl.fcntl, ours, fcntl.F_SETSIG, signal.SIGUSR1)
+        refused(fcntl.ioctl, ours, FIOSETOWN, struct.pack("i", child))
+        refused(fcntl.ioctl, ours, SIOCSPGRP, struct.pack("i", child))
+        os.set_blocking(os.dup(ours.fileno()), False)  # other commands of fcntl and ioctl work
+        ours.send(b"x")
+        os.wait()
+    """
+    assert box.run(code).split() == ["PermissionError"] * 5
+
+
 def test_sandboxes_cannot_share_memory(box: SandboxedLab) -> None:
     shm = """
         libc = ctypes.CDLL(None, use_errno=True)
@@ -516,6 +577,7 @@ def test_file_size_and_open_files_are_limited(box: SandboxedLab) -> None:
     assert output.splitlines() == ["DONE None", "OSError", "OSError"]
 
 
+@pytest.mark.release
 def test_processor_time_is_limited(box: SandboxedLab) -> None:
     status, _ = box.end("while True: pass", limits=Limits(seconds=1))
     assert status == -signal.SIGXCPU
@@ -661,39 +723,60 @@ def test_requested_sandbox_that_does_not_work_raises(monkeypatch: pytest.MonkeyP
 def test_old_bubblewrap_without_size_option_works(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not bubblewrap_works():
         pytest.skip("bubblewrap does not work here")
-    old = root / "bwrap"  # 0.6, as on Ubuntu 22.04
-    old.write_text(f"""#!/bin/sh
-case " $* " in
-*" --help "*) {shutil.which("bwrap")} --help | grep -v -e --size ;;
-*" --size "*) echo "bwrap: Unknown option --size" >&2; exit 1 ;;
-*) exec {shutil.which("bwrap")} "$@" ;;
-esac
-""")
-    old.chmod(0o755)
-    monkeypatch.setenv("PATH", str(root), prepend=os.pathsep)
+    version_0_6 = """
+        case " $* " in
+        *" --help "*) $BWRAP --help | grep -v -e --size ;;
+        *" --size "*) echo "bwrap: Unknown option --size" >&2; exit 1 ;;
+        *) exec $BWRAP "$@" ;;
+        esac
+    """
+    imitate_bubblewrap(root, version_0_6, monkeypatch)
     box = SandboxedLab(root, "bwrap", sys.executable)
     assert box.run("open('raft.log', 'w'); print('written')") == "written\n"
+
+
+ALLOW = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
 
 
 @pytest.mark.parametrize(
     ("message", "remedy"),
     [
-        ("bwrap: No permissions to create new namespace", ""),
+        ("bwrap: No permissions to create new namespace", r"\)"),
+        ("bwrap: loopback: Failed RTM_NEWADDR: Operation not permitted", f". Ubuntu's AppArmor .*: {ALLOW}"),
+        ("bwrap: setting up uid map: Permission denied", f". Ubuntu's AppArmor .*: {ALLOW}"),
         (
-            "bwrap: setting up uid map: Permission denied",
-            "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0",
+            "PermissionError: [Errno 1] unshare: Operation not permitted",
+            f". Ubuntu's AppArmor .*: sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict && {ALLOW}",
         ),
     ],
 )
-def test_failed_probe_shows_the_message_of_bubblewrap(
+def test_failed_probe_shows_the_message_of_bubblewrap_and_a_remedy(
     root: Path, monkeypatch: pytest.MonkeyPatch, message: str, remedy: str
 ) -> None:
-    fake = root / "bwrap"
-    fake.write_text(f"#!/bin/sh\necho '{message}' >&2\nexit 1\n")
-    fake.chmod(0o755)
-    monkeypatch.setenv("PATH", str(root), prepend=os.pathsep)
-    with pytest.raises(SandboxError, match=f"bwrap does not work here .{message}.*{remedy}"):
-        choose("bwrap", readable=[])
+    imitate_bubblewrap(root, f"echo '{message}' >&2; exit 1", monkeypatch)
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    with pytest.raises(SandboxError, match=f"bwrap does not work here .{re.escape(message)}{remedy}"):
+        choose("auto", readable=[])
+
+
+def test_without_capabilities_landlock_separates_forked_processes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not bubblewrap_works():
+        pytest.skip("bubblewrap does not work here")
+    imitate_bubblewrap(root, WITHOUT_CAPABILITIES, monkeypatch)
+    python = python_for_other_users()
+    usual = Sandbox("bwrap", python, [], [], [], user_namespace=True)
+    assert "apparmor_parser" in bubblewrap.remedy_for(usual.probe())
+    if "syscall: " in dataclasses.replace(usual, landlock=True).probe():
+        pytest.skip("this kernel has no Landlock")
+    box = SandboxedLab(root, "auto", python, forks=True)
+    assert (box.sandbox.kind, box.sandbox.landlock) == ("bwrap", True)
+    code = """
+        open("raft.log", "w")
+        refused(os.listdir, os.path.dirname(os.environ["HOME"]))
+        for folder in ("/tmp", os.path.dirname(os.environ["HOME"]), args[0]):
+            refused(open, f"{folder}/for the others", "w")
+    """
+    assert box.run(code, box.copy).split() == ["PermissionError"] * 4
 
 
 def test_submission_in_a_closed_folder_is_reported(root: Path) -> None:

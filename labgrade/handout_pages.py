@@ -1,0 +1,29 @@
+"""Fit the manual's pages to a handout, in which students edit `raft/raft.py` and need no option that names it.
+
+Two kinds of comments mark the passages of a page that differ:
+
+    <!-- not in a handout -->text for the repository<!-- end -->
+    <!-- in a handout
+    text that only a handout shows
+    -->
+"""
+
+from __future__ import annotations
+
+import re
+
+REPLACEMENTS = (  # regular expressions, in the order in which they are applied
+    (r"(?sm)^<!-- not in a handout -->\n.*?<!-- end -->\n+", ""),  # paragraphs
+    (r"(?s)<!-- not in a handout -->.*?<!-- end -->", ""),  # a part of a sentence
+    (r"(?s)<!-- in a handout\n(.*?)-->\n", r"\1"),
+    (r" --raft (myraft|skeleton)\.py| --service mykv", ""),
+    (r"\b(myraft|skeleton)\.py(?=:\d)", "raft.py"),  # a place in a message
+    (r"\bmyraft\.py", "raft/raft.py"),
+)
+
+
+def for_handout(page: str) -> str:
+    """Return the text of a page as a handout has it."""
+    for pattern, replacement in REPLACEMENTS:
+        page = re.sub(pattern, replacement, page)
+    return page
