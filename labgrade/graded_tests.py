@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
-from labgrade.paths import lab_tests
+from labgrade.paths import additional_libraries, lab_tests
 from labgrade.policy import Grading, GradingError
 from labrun import HOME, TESTS
 from labrun.record import NodeId
@@ -45,7 +45,8 @@ def collect(g: Grading) -> list[str]:
     command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
     command += [f"--raft={HOME / 'raft' / 'skeleton.py'}"]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
-    done = subprocess.run(command, capture_output=True, text=True, env=environment | {"PYTHONPATH": str(HOME)})
+    environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
+    done = subprocess.run(command, capture_output=True, text=True, env=environment)
     tests = [found.test for line in done.stdout.splitlines() if (found := NodeId.parse(line))]
     misnamed = re.search(r"^[^:\n]*::(test_\w+)", done.stdout, re.MULTILINE)
     if misnamed:

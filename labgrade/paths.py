@@ -6,9 +6,11 @@ The lab's own tests are in `labrun.TESTS`.
 
 from __future__ import annotations
 
+import site
 from pathlib import Path
 
 from labrun import HOME, TESTS
+from labrun.isolated.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 
@@ -21,3 +23,9 @@ GALLERY = HARNESS_TESTS / "staff" / "broken"
 def lab_tests() -> list[Path]:
     """Return the files of the lab's tests. A course may have added some, also in subfolders."""
     return sorted(file for file in TESTS.rglob("test_*.py") if "harness" not in file.relative_to(TESTS).parts)
+
+
+def additional_libraries() -> list[Path]:
+    """Return the folders with packages that a started process would not search, as after `pip install --user`."""
+    searched = {HOME, *map(Path, site.getsitepackages())}
+    return [folder for folder in library_folders() if folder not in searched]

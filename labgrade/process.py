@@ -9,7 +9,6 @@ process starts in a copy of the submission's folder, or for a trusted Raft in th
 from __future__ import annotations
 
 import compileall
-import site
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -24,7 +23,6 @@ from labgrade.safe_copy import Refused
 from labgrade.sandbox import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandboxed_servers import describe_servers
 from labrun import HOME, PACKAGES
-from labrun.isolated.library_folders import library_folders
 from labrun.record import Mode
 from labrun.service import is_service_test
 from labrun.version import lab_version
@@ -44,7 +42,7 @@ class Processes:
         labs = [HOME / name for name in PACKAGES]
         own = HOME / "labgrade"
         tests = [*paths.lab_tests(), *map(Path, grading.tests)]
-        libraries = _folders_outside_python()
+        libraries = paths.additional_libraries()
         readable = [*labs, *tests, *libraries, *(own / name for name in SANDBOXED_FILES)]
         hidden = [HOME / "raft" / "raft.py", HOME / "kvraft" / "server.py", HOME / "kvraft" / "client.py"]
         hidden.append(paths.HARNESS_TESTS)
@@ -124,12 +122,6 @@ class Processes:
             stdout=stdout,
             stderr=subprocess.STDOUT,
         )
-
-
-def _folders_outside_python() -> list[Path]:
-    """Return the folders with packages that a started process would not search, as after `pip install --user`."""
-    searched = {HOME, *map(Path, site.getsitepackages())}
-    return [folder for folder in library_folders() if folder not in searched]
 
 
 def _find_service(copy: Path) -> Path:
