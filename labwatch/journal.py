@@ -13,6 +13,7 @@ are read, and numbers events and calls listeners with many at once.
      "cause", "message": of the failure, "facts": its full text, "causes": likely causes, "repeat": the command,
      "broken": rules of the paper, [{"rule", "message", "t", "events": the numbers of two contradictory events}, ...],
      "races": [{"summary", "owner": for example "server 0", "t", "report"}, ...],
+     "interrupted": true if Ctrl-C has ended the trial,
      "history": in lab 3, the operations on one key (kvraft.history.describe)
 
 Each other line is an event. `n` counts from 1, `t` is the time in seconds since the trial began, and `kind` is one of
@@ -42,6 +43,9 @@ these:
     took         server, incarnation, command, index, term, leads    Start returned this; null as above. In lab 3,
                                                       only accepted commands
     noted        text                                 a method of Config that the test called, or the result of a check
+    check        check, step, text                    a check of the test, counted from 1. Step "began" has its name,
+                                                      "retry" the reason for another attempt, and "passed", "failed"
+                                                      or "ended" (without a verdict, as a pause) its result
     printed      server, text                         a line that the solution printed
     died         server, thread, what, where          an exception ended a thread or an RPC handler
     failed       text, background                     the trial failed; background: the next method of Config raises it
@@ -73,6 +77,7 @@ from labwatch.message_fields import shown_length, unsent
 from raft.api import ApplyMsg
 from raft.command_summary import Unread as Unread
 from raft.command_summary import summarize
+from raft.observer import CheckStep
 
 SCHEMA = 1
 
@@ -196,6 +201,12 @@ class Took(OfServer):
 
 
 class Noted(Event):
+    text: str
+
+
+class Check(Event):
+    check: int
+    step: CheckStep
     text: str
 
 
@@ -369,6 +380,9 @@ class Journal:
 
     def noted(self, event: str) -> None:
         self._add(Noted, event[:MAX_TEXT])
+
+    def checked(self, check: int, step: CheckStep, text: str) -> None:
+        self._add(Check, check, step, text[:MAX_TEXT])
 
     def printed(self, server: int | None, line: str) -> None:
         self._add(Printed, server, line[:MAX_TEXT])

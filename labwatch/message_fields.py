@@ -109,7 +109,7 @@ class Fields:
         self.own: list[tuple[str, Any]] = []  # the fields that the paper does not have, with their defaults
         self._numbers: dict[str, dict[Any, str] | None] = defaultdict(dict)  # for `offset`; None: a counter
         fields = _fields(cls)
-        meanings = [_PAPER_NAMES.get(plainly(f.name), plainly(f.name)) for f in fields]
+        meanings = [_paper_name(f.name) for f in fields]
         for f, name in zip(fields, meanings, strict=True):
             default = None if f.default is dataclasses.MISSING else f.default
             if name in FIGURE[kind] and meanings.count(name) == 1:
@@ -205,13 +205,18 @@ def _class_of_entries(cls: type, name: str) -> type | None:
 # --- fields of decoded messages, for showing them ------------------------------------------------------------------
 
 
-def field_of(message: Any, name: str) -> Any:
-    """Return a field by its name in Figure 2, or None if the message does not have it."""
-    if isinstance(message, dict):
-        for own, value in message.items():
-            if plainly(str(own)) == name:
-                return value
-    return None
+def field_of(message: Any, name: str, default: Any = None) -> Any:
+    """Return a field by its name in Figure 2, or `default` if the message does not have exactly one such field."""
+    if not isinstance(message, dict):
+        return default
+    values = [value for own, value in message.items() if _paper_name(own) == name]
+    return values[0] if len(values) == 1 else default
+
+
+@functools.lru_cache(maxsize=256)
+def _paper_name(name: object) -> str:
+    plain = plainly(str(name))
+    return _PAPER_NAMES.get(plain, plain)
 
 
 def number_of(message: Any, name: str) -> int:
@@ -224,22 +229,7 @@ def may_be_prevote(args: Any) -> bool:
     """Return whether the args of a RequestVote set fields that Figure 2 does not have."""
     if not isinstance(args, dict):
         return True
-    return any(value and plainly(str(name)) not in FIGURE["vote"] for name, value in args.items())
-
-
-def describe_entries(entries: Any, previous: Any) -> str:
-    """Describe log entries by their terms and, if PrevLogIndex is known, their indices."""
-    if not isinstance(entries, list):
-        return "entries"
-    count = shown_length(entries)
-    if type(previous) is not int:
-        places = "entry" if count == 1 else f"{count} entries"
-    else:
-        places = f"entry {previous + 1}" if count == 1 else f"entries {previous + 1} to {previous + count}"
-    terms = sorted({term for entry in entries if (term := number_of(entry, "term"))})
-    if not terms:
-        return places
-    return f"{places} of term {terms[0]}" if len(terms) == 1 else f"{places} of terms {terms[0]} to {terms[-1]}"
+    return any(value and _paper_name(name) not in FIGURE["vote"] for name, value in args.items())
 
 
 def shown_length(values: Sequence[Any]) -> int:

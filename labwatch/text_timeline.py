@@ -4,6 +4,7 @@
     print(painted(line))                                       # with colours for a terminal
 
        time  server 0                 server 1                   server 2
+      0.001 -- checkOneLeader ...
       0.411 |                        |CANDIDATE of term 1, asks |
             |                        |  for votes -> 0: yes, 2: |
             |                        |  yes                     |
@@ -17,7 +18,8 @@ The character at the left of a column is `|` while the server is connected, `:` 
 while it is down. A message stands at the time when it was sent, followed by each receiver and the result: `yes` or `no`
 for votes, `ok` or `no` for entries, `lost`, or the delay of a late reply. Heartbeats without effect are counted, and so
 are commands that are applied one after another. Lines that the solution printed follow `>>`. Events of the test, the
-failure, broken rules of the paper and races span all columns.
+failure, broken rules of the paper and races span all columns. A check that takes time has a row where it begins, and
+one for each new reason to try again.
 
 Fields of messages are recognised by their names in Figure 2, ignoring case and underscores. Messages of other methods
 are shown unchanged. labwatch.server_roles explains how roles are found. If the columns would have fewer than NARROW
@@ -36,15 +38,19 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import msgspec
+
 import labgob
 from labwatch import journal as j
-from labwatch.message_fields import Message, describe_entries, field_of, kind_of, may_be_prevote, unsent
+from labwatch.message_fields import Message, field_of, kind_of, may_be_prevote, unsent
+from labwatch.message_text import describe_log_end, describe_reply, describe_request
 from labwatch.server_roles import ServerRoles
 from labwatch.source import Source
 from labwatch.trial_index import Call, Evidence, TrialIndex
 
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.
+INSTANT = 0.01  # s. A check that takes less time has only the row with its result.
 LATE = 0.1  # s after which a reply is late
 MAX_COMMAND, MAX_MESSAGE, MAX_ROW = 16, 60, 400  # characters
 HIDDEN_NOTES = re.compile(r"(start|crash|connect|disconnect) \d+$|the test ends here|    ")  # shown otherwise
@@ -100,6 +106,7 @@ def columns(
     events = journal.events
     servers = max((e.server + 1 for e in events if isinstance(e, j.OfServer)), default=0)
     rows = _RowBuilder(events, servers, TrialIndex(Evidence(journal, Source([]))).calls).rows
+    rows = [row for row in rows if row.text]
     rows += [_Row(time, None, text) for time, text in marks]
     rows.sort(key=lambda row: row.time)
     width = max(width, 60)
@@ -157,6 +164,7 @@ class _RowBuilder:
         self._repeated: dict[int | None, _Repeated] = {}  # by server: its row, while it can count more messages
         self._lost: dict[tuple[int, int], str] = {}  # by sender and peer: the last message if it was lost
         self._applied: dict[int, tuple[int, int, float]] = {}  # of each server's row: first and last index, time
+        self._checks: dict[int, tuple[str, _Row, str]] = {}  # by number: name, first row, and last reason to retry
         for event in events:
             if isinstance(event, j.End):
                 break
@@ -218,7 +226,7 @@ class _RowBuilder:
                 self._repeated[e.server] = _Repeated(self._add_row(e, e.server, ""))
             self._repeated[e.server].add(call)
             return
-        outcome = f"{e.to}: {_describe_outcome(call, kind)}"
+        outcome = f"{e.to}: {_describe_outcome(call)}"
         latest = self._latest.get(e.server)
         if latest is not None and not change and latest.key == what and e.time - latest.time < TOGETHER:
             latest.text += f", {outcome}"
@@ -298,6 +306,22 @@ class _RowBuilder:
         if not HIDDEN_NOTES.match(e.text):
             self._add(e, None, f"-- {_safe(e.text)}")
 
+    def _see_check(self, e: j.Check) -> None:
+        if e.step == "began":
+            self._add(e, None, f"-- {_safe(e.text)} ...")
+            self._checks[e.check] = _safe(e.text), self.rows[-1], ""
+        elif e.check in self._checks:
+            name, first, reason = self._checks[e.check]
+            if e.step == "retry":
+                if e.text != reason:
+                    self._add(e, None, f"-- {name} tries again: {_safe(e.text)}")
+                self._checks[e.check] = name, first, e.text
+                return
+            if e.time - first.time < INSTANT:
+                first.text = ""
+            if e.step == "ended" and e.text:  # other results have a note, or are the failure
+                self._add(e, None, f"-- {name}: {_safe(e.text)}")
+
     def _see_printed(self, e: j.Printed) -> None:
         self._add(e, e.server, f">> {_safe(e.text)}")
 
@@ -348,21 +372,13 @@ class _Layout:
 
 
 def _describe_request(call: Call, kind: str) -> str:
-    args = call.message
-    if kind == "vote":
-        log = f" (log ends at {args.lastlogindex}{_of_term(args.lastlogterm)})" if args.lastlogindex else ""
-        return f"asks for votes{log}"
-    if kind == "install":
-        return "snapshot" if args.lastincludedindex is None else f"snapshot up to {args.lastincludedindex}"
-    if kind == "append":
-        if not call.entries:
-            return "AppendEntries" if args.entries is None else "heartbeat"
-        entries = [labgob.decode_plain(entry) for entry in call.entries]
-        command = f" ({_short(field_of(entries[0], 'command'))})" if len(entries) == 1 else ""
-        behind = f" behind {call.previous}{_of_term(args.prevlogterm)}" if call.previous else ""
-        return f"{describe_entries(entries, call.previous)}{command}{behind}"
-    request = call.sent.request
-    return f"{_safe(request.method.rpartition('.')[2])}{_describe_fields(request.args_type, args)}"
+    request, args = call.sent.request, _with_unsent(call.sent.request.args_type, call.message)
+    what = _safe(describe_request(request.method, args))
+    if kind == "other":
+        return f"{what}{_short(args, MAX_MESSAGE)}"
+    entries = field_of(args, "entries") if call.entries else []
+    command = f"({_short(field_of(entries[0], 'command'))})" if entries and len(entries) == 1 else ""
+    return " ".join(filter(None, (what, command, describe_log_end(request.method, args))))
 
 
 def _newer_term(call: Call) -> int:
@@ -376,31 +392,26 @@ def _is_plain_heartbeat(call: Call) -> bool:
     return call.kind == "append" and not call.entries and call.yes is not False and not _newer_term(call)
 
 
-def _describe_outcome(call: Call, kind: str) -> str:
+def _describe_outcome(call: Call) -> str:
     """Return the result of a Call in a few words."""
     if call.ended is None:
         return "no answer"
-    reply = call.answer
-    if newer_term := _newer_term(call):
-        said = f"no, term {newer_term}"
-    elif kind == "vote" and reply.votegranted is not None:
-        said = "yes" if reply.votegranted else "no"
-    elif kind == "append" and reply.success is not None:
-        said = "ok" if reply.success else "no"
-    else:
-        said = "ok" if kind == "install" else _describe_fields(call.sent.request.reply_type, reply)
+    request = call.sent.request
+    reply = _with_unsent(request.reply_type, call.answer)
+    said = describe_reply(request.method, call.message.sent, reply) or _short(reply, MAX_MESSAGE)
     if call.lost:
         return f"answer lost ({said})" if call.lost == "reply dropped" else LOST[call.lost]
     late = call.ended - call.sent.time
     return f"{said}, {late:.2f} s late" if late > LATE else said
 
 
-def _describe_fields(cls: type, message: Message) -> str:
-    return _short(unsent(cls) | (message.sent or {}), MAX_MESSAGE)
-
-
-def _of_term(term: int | None) -> str:
-    return f" of term {term}" if term else ""
+def _with_unsent(cls: type, message: Message) -> dict[str, Any]:
+    """Return all fields of a message, with its log entries decoded."""
+    fields = unsent(cls) | (message.sent or {})
+    for name, value in fields.items():
+        if type(value) is list and value and isinstance(value[0], msgspec.Raw):
+            fields[name] = list(map(labgob.decode_plain, value))
+    return fields
 
 
 def _short(value: Any, most: int = MAX_COMMAND) -> str:

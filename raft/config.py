@@ -50,13 +50,15 @@ from typing import Any, NoReturn, Self, cast
 import labrpc
 from raft.api import ApplyCh, MakeRaft, Raft
 from raft.api import ApplyMsg as ApplyMsg  # for tests that import it from here
+from raft.check_events import Check, Checks
 from raft.delays import Delays
+from raft.differences import describe_command, describe_commands, short_repr
 from raft.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from raft.leaks import LeakWarning as LeakWarning
 from raft.observer import NoObserver
 from raft.observer import Observer as Observer
 from raft.persister import Persister
-from raft.services import Services, describe_command, equal
+from raft.services import Services, equal
 from raft.threads import SelfDeadlock, Stacks, describe_exception, innermost_line, server_at
 from raft.without_kill import RaftWithoutKill, has_kill
 
@@ -69,7 +71,8 @@ SnapShotInterval = 10
 """In part 2D, services make a snapshot at indices 9, 19, 29 and so on."""
 
 TIME_LIMIT = 120.0  # s for one test
-MAX_NOTE = 2000  # characters of a log line. A line can contain whole logs of a broken Raft.
+MAX_NOTE = 2000  # characters of a log line
+LONG_PAUSE = 0.5  # s from which the observer learns of a pause of the test
 KILL_PATIENCE = 10.0  # s after which a Kill that has not returned fails the test
 LEAK_PATIENCE = 1.0  # s without the end of any thread, after which the remaining threads count as leaks
 LEAK_LIMIT = 5.0  # s after which they count as leaks in any case: a Raft that ignores Kill may start new threads
@@ -186,6 +189,7 @@ class Config:
         self.n = n
         self.rng = random.Random(f"{trial.seed}:config")
         self._observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+        self._checks = Checks(trial.observer)
         self.net = trial.network(random.Random(f"{trial.seed}:network"))
         self.connected = [False] * n
 
@@ -283,7 +287,11 @@ class Config:
 
     def sleep(self, seconds: float) -> None:
         """Pause. A failure in the background ends the pause and is raised."""
-        self._trial.failed.wait(seconds)
+        if seconds < LONG_PAUSE:
+            self._trial.failed.wait(seconds)
+        else:
+            with self._checks.step(f"sleep {seconds:.3g} s"):
+                self._trial.failed.wait(seconds)
         self.check()
 
     def _fail_later(self, failure: LabFailure) -> None:
@@ -524,56 +532,70 @@ class Config:
     def checkOneLeader(self) -> int:
         """Wait until a connected server is leader, and return its number. Two leaders in one term fail the test."""
         states: dict[int, tuple[int, bool]] = {}
-        for _ in range(10):
-            self.sleep((450 + self.rng.randrange(100)) / 1000)
-            states = self._states()
-            leaders: dict[int, list[int]] = {}
-            for i, (term, leads) in states.items():
-                if leads:
-                    leaders.setdefault(term, []).append(i)
-            for term, claimants in leaders.items():
-                if len(claimants) > 1:
-                    self.fail(f"term {term} has {len(claimants)} (>1) leaders", f"servers {claimants}")
-            if leaders:
-                leader = leaders[max(leaders)][0]
-                self._note(f"checkOneLeader: {leader} of {states}")
-                return leader
-        self.fail("expected one leader, got none", f"connected servers said (term, leader) {states}")
+        with self._checks.begin("checkOneLeader") as check:
+            for attempt in range(10):
+                if attempt:
+                    check.retry("no leader among the connected servers")
+                self.sleep((450 + self.rng.randrange(100)) / 1000)
+                states = self._states()
+                leaders: dict[int, list[int]] = {}
+                for i, (term, leads) in states.items():
+                    if leads:
+                        leaders.setdefault(term, []).append(i)
+                for term, claimants in leaders.items():
+                    if len(claimants) > 1:
+                        self.fail(f"term {term} has {len(claimants)} (>1) leaders", f"servers {claimants}")
+                if leaders:
+                    leader = leaders[max(leaders)][0]
+                    self._note(f"checkOneLeader: {leader} of {states}")
+                    check.result = f"server {leader} leads term {max(leaders)}"
+                    return leader
+            self.fail("expected one leader, got none", f"connected servers said (term, leader) {states}")
 
     def checkTerms(self) -> int:
         """Check that all connected servers are in the same term. Return the term, or -1 if no server is connected."""
         self.check()
-        states = self._states()
-        terms = {i: term for i, (term, _) in states.items()}
-        self._note(f"checkTerms: {terms}")
-        if len(set(terms.values())) > 1:
-            self.fail("servers disagree on term", f"{terms}")
-        return next(iter(terms.values()), -1)
+        with self._checks.begin("checkTerms") as check:
+            terms = {i: term for i, (term, _) in self._states().items()}
+            self._note(f"checkTerms: {terms}")
+            if len(set(terms.values())) > 1:
+                self.fail("servers disagree on term", f"{terms}")
+            term = next(iter(terms.values()), -1)
+            check.result = f"term {term}"
+            return term
 
     def checkNoLeader(self) -> None:
         """Check that no connected server is leader."""
         self.check()
-        states = self._states()
-        self._note(f"checkNoLeader: {states}")
-        for i, (term, leads) in states.items():
-            if leads:
-                self.fail(
-                    f"expected no leader among connected servers, but {i} claims to be leader",
-                    f"server {i} says that it leads term {term}",
-                )
+        with self._checks.begin("checkNoLeader"):
+            states = self._states()
+            self._note(f"checkNoLeader: {states}")
+            for i, (term, leads) in states.items():
+                if leads:
+                    self.fail(
+                        f"expected no leader among connected servers, but {i} claims to be leader",
+                        f"server {i} says that it leads term {term}",
+                    )
 
     def _states(self) -> dict[int, tuple[int, bool]]:
         return {i: self.GetState(i) for i in range(self.n) if self.connected[i]}
 
     def nCommitted(self, index: int) -> tuple[int, Any]:
         """Return how many servers have applied `index`, and the command there. Disconnected servers count, too."""
+        with self._checks.step(f"nCommitted({index})") as check:
+            count, command = self._count_applied(index)
+            check.result = f"applied by {count}"
+            return count, command
+
+    def _count_applied(self, index: int) -> tuple[int, Any]:
         self.check()
         applied = self._services.applied(index)
         command = next(iter(applied.values()), None)
         for i, found in applied.items():
             if not equal(command, found):
                 commands = f"{describe_command(command)}, {describe_command(found)}"
-                self.fail(f"committed values do not match: index {index}, {commands}", f"server {i} applied {found!r}")
+                facts = f"server {i} applied {short_repr(found)}"
+                self.fail(f"committed values do not match: index {index}, {commands}", facts)
         return len(applied), command
 
     def wait(self, index: int, n: int, startTerm: int) -> Any:
@@ -581,21 +603,24 @@ class Config:
 
         If `startTerm` is not negative, return -1 if a server reaches a newer term.
         """
-        delay = 0.01
-        for _ in range(30):
-            if self.nCommitted(index)[0] >= n:
-                break
-            self.sleep(delay)
-            if delay < 1:
-                delay *= 2
-            if startTerm > -1:
-                for i in range(self.n):
-                    if self.GetState(i)[0] > startTerm:
-                        return -1  # the leader has changed, so the command may never be applied
-        count, command = self.nCommitted(index)
-        if count < n:
-            self.fail(f"only {count} decided for index {index}; wanted {n}", self._applied_facts(index))
-        return command
+        with self._checks.begin(f"wait for index {index} on {n} servers") as check:
+            delay = 0.01
+            for _ in range(30):
+                if (count := self._count_applied(index)[0]) >= n:
+                    break
+                self.sleep(delay)
+                check.retry(f"{count} of {n} servers applied it")
+                if delay < 1:
+                    delay *= 2
+                if startTerm > -1 and any(self.GetState(i)[0] > startTerm for i in range(self.n)):
+                    check.success, check.result = "ended", f"term {startTerm} is over"
+                    return -1  # the leader has changed, so the command may never be applied
+            count, command = self._count_applied(index)
+            if count < n:
+                self.fail(f"only {count} decided for index {index}; wanted {n}", self._applied_facts(index))
+            self._note(f"wait: index {index}, applied by {count}")
+            check.result = f"applied by {count}"
+            return command
 
     def one(self, cmd: Any, expectedServers: int, retry: bool) -> int:
         """Let the cluster agree on a command, and return its index.
@@ -604,6 +629,10 @@ class Config:
         applied it. If no server accepts it, try again for up to 10 s. With `retry`, also try again if it was not
         applied within 2 s.
         """
+        with self._checks.begin(f"one({describe_command(cmd)}) on {expectedServers} servers") as check:
+            return self._agree(cmd, expectedServers, retry, check)
+
+    def _agree(self, cmd: Any, expectedServers: int, retry: bool, check: Check) -> int:
         begun = time.monotonic()
         starts, index, leader = 0, -1, -1
         while time.monotonic() - begun < 10 and not self._finished:
@@ -619,17 +648,25 @@ class Config:
                         break
             if index == -1:
                 self.sleep(0.05)
+                check.retry("no leader accepted it")
                 continue
             accepted_at = time.monotonic()
+            count, command = 0, None
             while time.monotonic() - accepted_at < 2:
-                count, command = self.nCommitted(index)
+                count, command = self._count_applied(index)
                 if count > 0 and count >= expectedServers and equal(command, cmd):
-                    self._note(f"one({describe_command(cmd)}): index {index}, applied by {count}")
+                    check.result = f"index {index}, applied by {count}"
+                    self._note(f"one({describe_command(cmd)}): {check.result}")
                     return index
                 self.sleep(0.02)
             if not retry:
                 break
+            outcome = f"{count} of {expectedServers} servers applied it"
+            if count > 0 and not equal(command, cmd):
+                outcome = f"{describe_command(command)} was applied there"
+            check.retry(f"server {leader} gave it index {index}, but {outcome}")
         if self._finished:
+            check.success = "ended"
             return -1
         if index == -1:
             facts = f"no connected server accepted it, of {[i for i in range(self.n) if self.connected[i]]}"
@@ -640,7 +677,7 @@ class Config:
         self.fail(f"one({describe_command(cmd)}) failed to reach agreement", facts)
 
     def _applied_facts(self, index: int) -> str:
-        return f"servers that applied index {index}: {self._services.applied(index)}"
+        return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"
 
     # --- counting ---
 

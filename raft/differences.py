@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -35,7 +34,7 @@ def around_index(log: Mapping[int, Any], index: int) -> str:
 
 def around_difference(one: str, other: str) -> tuple[str, str]:
     """Return the parts of two texts near the first character in which they differ, with dots for the rest."""
-    same = len(os.path.commonprefix([one, other]))
+    same = next((n for n, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), min(len(one), len(other)))
     begin, end = max(0, same - CONTEXT), same + CONTEXT
 
     def part(text: str) -> str:

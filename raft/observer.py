@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol
 
 import labrpc
 from raft.api import ApplyMsg
+
+CheckStep = Literal["began", "retry", "passed", "failed", "ended"]
 
 
 class Observer(labrpc.Observer, Protocol):
@@ -51,6 +53,12 @@ class Observer(labrpc.Observer, Protocol):
 
     def noted(self, event: str) -> None:
         """The harness added a line to the trial's log: a method of Config that the test called, or a check's result."""
+
+    def checked(self, check: int, step: CheckStep, text: str) -> None:
+        """A check of the test took a step (raft.check_events). `check` counts the checks of a trial, from 1.
+
+        `text` is the check's name at "began", the reason for another attempt at "retry", and otherwise its result.
+        """
 
     def died(self, server: int | None, thread: str, what: str, where: str) -> None:
         """The exception `what` ended a thread or an RPC handler, at the line `where`. An unknown `server` is None."""

@@ -14,6 +14,7 @@ from typing import Any, cast
 
 import labgob
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
+from raft.differences import around_index, describe_command
 from raft.observer import Observer
 
 __tracebackhide__ = True
@@ -52,6 +53,7 @@ class Services:
         self._observer = observer
         self._mu = threading.Lock()  # guards everything else
         self._current = [Service({}) for _ in range(n)]  # of each server's newest instance
+        self._has_shown_logs = False  # the first two that differ
 
     def applied(self, index: int) -> dict[int, Any]:
         """Return the command that each server has applied at an index, without the servers that have not done so."""
@@ -104,7 +106,7 @@ class Services:
     def _receive(self, i: int, incarnation: int, applyCh: ApplyCh) -> ApplyMsg | None:
         m: Any = applyCh.get()
         if m is not None and not (hasattr(m, "CommandValid") and hasattr(m, "SnapshotValid")):
-            self._fail("what is put on applyCh must be an ApplyMsg", f"server {i} put {m!r}")
+            self._fail("what is put on applyCh must be an ApplyMsg", f"server {i} put {m!r:.200}")
             m = ApplyMsg()
         if m is not None:
             self._observer.applied(i, incarnation, m)
@@ -112,11 +114,11 @@ class Services:
 
     def _apply(self, i: int, service: Service, m: ApplyMsg) -> str:
         """Record a command that server i applied. Return an error, or ""."""
-        error = ""
+        error, differing, other_log = "", None, {}
         with self._mu:
             for j, log in enumerate(other.log for other in self._current):
                 if m.CommandIndex in log and not equal(log[m.CommandIndex], m.Command):
-                    self._note(f"{i}: log {service.log}; server {log}")
+                    differing, other_log = j, dict(log)
                     error = (
                         f"apply error: commit index={m.CommandIndex} server={i} {describe_command(m.Command)} != "
                         f"server={j} {describe_command(log[m.CommandIndex])}"
@@ -125,6 +127,10 @@ class Services:
                 error = f"apply error: server {i} apply out of order {m.CommandIndex}"
             service.log[m.CommandIndex] = m.Command
             self.max_index = max(self.max_index, m.CommandIndex)
+            if differing is not None and not self._has_shown_logs:
+                self._has_shown_logs = True
+                self._note(f"{i}: log {around_index(service.log, m.CommandIndex)}")
+                self._note(f"{differing}: log {around_index(other_log, m.CommandIndex)}")
         return error
 
     def _make_snapshot(self, service: Service, index: int) -> bytes:
@@ -157,9 +163,3 @@ class Services:
 def equal(a: Any, b: Any) -> bool:
     """Compare commands as Go compares interfaces, by type and value: 1, True and 1.0 differ."""
     return type(a) is type(b) and bool(a == b)
-
-
-def describe_command(value: Any) -> str:
-    """Return a command as Go prints it in the lab's messages. Long ones, as in TestRPCBytes2B, are shortened."""
-    text = "<nil>" if value is None else str(value)
-    return text if len(text) <= 60 else f"{text[:20]}... of {len(text)} characters"

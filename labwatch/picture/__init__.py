@@ -11,8 +11,8 @@ Guarantees:
   element or become markup.
 - A page has at most 60 KB plus MAX_DATA characters for the trial. It shows only the end of a longer trial, and says so.
 - `ours` creates a new page from the data of another page. So graders need not trust a page from a submission's process.
-- A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it.
-  Without either, it shows the whole trial.
+- A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
+  and the check that failed. Without either, it shows the whole trial.
 
 labwatch.server_roles explains how roles and terms are found. The page consists of picture.html, picture.css, loader.js
 and the SCRIPTS, which are joined and compressed. There is no build step.
@@ -36,7 +36,7 @@ import msgspec
 
 from labwatch.picture.data import Mark, Message, Trial
 
-SCRIPTS = ("model.js", "draw.js", "history.js", "panel.js", "picture.js")
+SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "picture.js")
 MORE_POLICY = "base-uri 'none'; form-action 'none'"  # not covered by default-src
 MODES = {"real": "real threads", "virtual": "virtual time", "isolated": "isolated processes"}
 MAX_DATA = 1_900_000  # characters of compressed data
@@ -124,8 +124,8 @@ def _packed(trial: Trial, left_out: int) -> str:
 
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
-HEAD = ("test", "message", "seed", "solution", "repeat", "causes", "unsent")
-TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "elections")
+HEAD = ("test", "message", "seed", "solution", "repeat", "causes", "unsent", "interrupted")
+TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "elections")
 
 
 def _columns(

@@ -16,7 +16,8 @@ from typing import Annotated, Any, Final, Literal, TypeVar
 import msgspec
 
 from labwatch.journal import shorten
-from labwatch.message_fields import describe_entries, field_of, kind_of, may_be_prevote, number_of
+from labwatch.message_fields import field_of, kind_of, may_be_prevote, number_of
+from labwatch.message_text import describe_reply, describe_request
 from labwatch.server_roles import ServerRoles
 
 Kind = Literal["vote", "entries", "heartbeat", "snapshot", "other"]
@@ -25,7 +26,7 @@ MAX_TEXT = 300  # characters of a command, a note or a printed line
 MAX_LIST = 12  # elements of a list in args or a reply
 MAX_SERVERS = 99
 NEVER = -1  # the time of an event that has not happened
-NO_SERVER = ("begin", "end", "network", "noted", "printed", "died", "failed")  # events that may have no server
+NO_SERVER = ("begin", "end", "network", "noted", "check", "printed", "died", "failed")  # events that may have no server
 
 _Struct = TypeVar("_Struct")
 
@@ -85,6 +86,7 @@ class Head(msgspec.Struct):
     races: list[RaceFound] = []
     history: History | None = None
     dropped: int = 0
+    interrupted: bool = False  # by Ctrl-C
     # By method: the zero values of args and reply, which are not sent.
     unsent: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {}
 
@@ -117,6 +119,8 @@ class Line(msgspec.Struct):
     size: int = 0
     term: int | None = None
     leads: bool | None = None
+    check: int = 0
+    step: str = ""
     text: str = ""
     thread: str = ""
     what: str = ""
@@ -188,6 +192,34 @@ class Election(msgspec.Struct):
     waiting: list[int] = []
 
 
+class Attempt(msgspec.Struct, array_like=True):
+    """Consecutive attempts of a check that ended for the same reason."""
+
+    begin: int
+    end: int
+    reason: str
+    count: int = 1
+
+
+class Check(msgspec.Struct):
+    """A check of the test, or a pause."""
+
+    n: int
+    name: str
+    begin: int
+    end: int
+    verdict: str = "unfinished"  # or "passed", "failed", or "ended" if the check gives no verdict
+    result: str = ""
+    attempts: list[Attempt] = []  # without the last one, unless it ended in vain, too
+
+    def retry(self, time: int, reason: str) -> None:
+        last = self.attempts[-1] if self.attempts else None
+        if last and last.reason == reason:
+            last.end, last.count = time, last.count + 1
+        else:
+            self.attempts.append(Attempt(last.end if last else self.begin, time, reason))
+
+
 class _Spans(list[list[int]]):
     """Periods of time, each with its begin and end."""
 
@@ -221,6 +253,8 @@ class Trial:
         self.messages: list[Message] = []
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str]] = []  # number, time, text
+        self.checks: list[Check] = []
+        self._open_checks: dict[int, Check] = {}
         self.network: list[tuple[int, str, bool]] = []  # time, mode, yes
         self.failed: int | None = None  # the time of the failure
         self.threads: list[str] = []  # their positions when the test failed
@@ -247,6 +281,8 @@ class Trial:
                 if see is not None:
                     see(event, time)
         self.end = time  # when clean-up begins, or the journal ends
+        for check in self._open_checks.values():
+            check.end = time
         for lane in self.lanes:
             if lane.up:
                 lane.roles.end(time)
@@ -260,8 +296,9 @@ class Trial:
             if m.kind != "vote" or m.term == 0 or may_be_prevote(m.args) or m.to == m.server:
                 continue
             election = found.setdefault((m.server, m.incarnation, m.term), Election(m.server, m.term, m.sent))
-            answer = m.answer.partition(",")[0] if m.fate == "delivered" else "lost" if m.fate else "waiting"
-            servers: list[int] | None = getattr(election, answer, None)  # None: the reply has other fields
+            servers: list[int] | None = election.lost if m.fate else election.waiting
+            if m.fate == "delivered":  # None: the reply has other fields
+                servers = {"yes": election.granted, "no": election.refused}.get(m.answer.partition(",")[0])
             if servers is not None and m.to not in servers:
                 bisect.insort(servers, m.to)
         return list(found.values())
@@ -288,7 +325,7 @@ class Trial:
         if head.history and (error := head.history.error) is not None:
             text = f"no order of the operations on key {head.history.key[:MAX_TEXT]!r} continues here"
             found.append(Alarm("history", _us(error), text, detail=head.history.explanation))
-        if head.message and not any(alarm.kind == head.cause for alarm in found):
+        if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
                 failed = min((alarm.time for alarm in found), default=self.end)
@@ -392,7 +429,8 @@ class Trial:
                 message.ended, message.reply = time, shorten(event.reply, MAX_TEXT, MAX_LIST)
             case "replied":
                 message.left = time
-                message.answer = _answer_label(message, self._with_unsent(message.reply, message.method, 1))
+                reply = self._with_unsent(message.reply, message.method, 1)
+                message.answer = describe_reply(message.method, message.args, reply)
                 if message.server != message.to:
                     self._roles(event).replies(time, kind_of(message.method), message.args, message.reply)
             case "held_back":
@@ -454,6 +492,18 @@ class Trial:
         if self.failed is None:
             self.failed = time
 
+    def _see_check(self, event: Line, time: int) -> None:
+        text = event.text[:MAX_TEXT]
+        if event.step == "began":
+            self.checks.append(Check(event.n, text, time, time))
+            self._open_checks[event.check] = self.checks[-1]
+        elif check := self._open_checks.get(event.check):
+            if event.step == "retry":
+                check.retry(time, text)
+            elif event.step in ("passed", "failed", "ended"):
+                check.end, check.verdict, check.result = time, event.step, text
+                del self._open_checks[event.check]
+
     def _see_noted(self, event: Line, time: int) -> None:
         text = event.text
         lists_threads = bool(self.story) and self.story[-1][2].startswith("the test ends here")  # see raft.config
@@ -499,27 +549,7 @@ def _us(seconds: float) -> int:
 
 
 def _request_label(kind: Kind, method: str, args: Any, term: int) -> str:
-    """Describe a request. `args` must include the zero values that were not sent."""
-    of_term = f", term {term}" if term else ""
-    commit = f", commit {index}" if (index := number_of(args, "leadercommit")) else ""
-    if kind == "vote":
-        return f"vote?{of_term}"
-    if kind == "heartbeat":
-        return f"heartbeat{of_term}{commit}"
-    if kind == "entries":
-        return f"{describe_entries(field_of(args, 'entries'), field_of(args, 'prevlogindex'))}{commit}"
-    if kind == "snapshot":
-        last = field_of(args, "lastincludedindex")
-        return f"snapshot{f' to {last}' if type(last) is int else ''}{of_term}"
-    return method.rpartition(".")[2][:40]
-
-
-def _answer_label(m: Message, reply: Any) -> str:
-    """Describe a reply. `reply` must include the zero values that were not sent."""
-    term = number_of(reply, "term")
-    newer = f"term {term}" if term > m.term > 0 else ""
-    yes = field_of(reply, "votegranted" if m.kind == "vote" else "success")
-    word = ""
-    if m.kind in ("vote", "entries", "heartbeat") and type(yes) is bool:
-        word = ("granted" if m.kind == "vote" else "ok") if yes else "refused"
-    return ", ".join(filter(None, (word, newer)))
+    """Describe a request, with its term and commit index. `args` must include the zero values that were not sent."""
+    of_term = f", term {term}" if term and kind not in ("entries", "other") else ""
+    commit = f", commit {index}" if kind != "other" and (index := number_of(args, "leadercommit")) else ""
+    return f"{describe_request(method, args)}{of_term}{commit}"

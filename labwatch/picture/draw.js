@@ -76,11 +76,12 @@ function stripes(colour, ground, size, width) {
 function layOut(trial, width, room) {
   const gutter = width < 600 ? 46 : 104;
   const story = ROW.flags + ROW.axis;
-  const network = story + ROW.story * ROW.storyRows + ROW.gap;
+  const checks = story + ROW.story * ROW.storyRows + ROW.gap;
+  const network = checks + checksHeight(trial);
   const history = network + ROW.network + ROW.gap;
   const top = history + historyHeight(trial);
   const lane = Math.max(52, Math.min(140, (room - top - 100) / Math.max(1, trial.servers)));
-  return { width, gutter, story, network, history, top, lane, height: top + lane * trial.servers + ROW.gap };
+  return { width, gutter, story, checks, network, history, top, lane, height: top + lane * trial.servers + ROW.gap };
 }
 
 // Compute the places of all messages on an axis. This is done once for each axis.
@@ -159,6 +160,7 @@ class Painter {
     this.words = []; // text to write there later, if its place is free
     this.names = []; // roles and terms, whose places are taken: [text, x, y, font, colour, ground]
     this.drawGround();
+    drawChecks(this);
     this.drawNetwork();
     for (let server = 0; server < this.trial.servers; server++) this.drawLane(server);
     this.collect();
@@ -552,17 +554,18 @@ class Painter {
     const { c, theme, layout, trial } = this;
     const rows = Array.from({ length: ROW.storyRows }, () => []);
     const notes = [];
+    const hasBar = (text) => trial.checkRows && /^(one\(|wait:|check\w+:)/.test(text);
     trial.story.forEach(([, time, text]) => {
-      if (time >= this.begin && time <= this.end && !/^(FAILED|the test ends here)/.test(text))
+      if (time >= this.begin && time <= this.end && !hasBar(text) && !/^(FAILED|the test ends here)/.test(text))
         notes.push([this.x(time), text]);
     });
-    const before = trial.story.findLast(([, time, text]) => time < this.begin && weight(text));
+    const before = trial.story.findLast(([, time, text]) => time < this.begin && weight(text) && !hasBar(text));
     if (before) notes.push([layout.gutter, `‹ ${seconds(before[1], 1)}  ${shortly(before[2])}`]);
     c.font = `11px ${FONT}`;
     c.strokeStyle = theme.line;
     c.lineWidth = 1;
     const ticks = new Path2D();
-    for (const [x] of notes) segment(ticks, [x, layout.story, x, layout.network - 3]);
+    for (const [x] of notes) segment(ticks, [x, layout.story, x, layout.checks - 3]);
     c.stroke(ticks);
     for (const [x, text] of notes.sort((a, b) => weight(b[1]) - weight(a[1]))) {
       const short = this.fitted(shortly(text), Math.min(220, layout.width - x - 8));
@@ -677,6 +680,7 @@ class Painter {
     if (!narrow) {
       c.fillText("time", 8, ROW.flags + ROW.axis / 2);
       c.fillText("the test", 8, layout.story + ROW.story / 2);
+      drawCheckNames(this);
       c.fillText("network", 8, layout.network + ROW.network / 2 + 0.5);
     }
     drawHistoryNames(this);
@@ -758,7 +762,7 @@ class Painter {
 
   // --- finding items ---
 
-  // Return the item at a point: {message}, {mark}, {story}, {operation}, {alarm} or {server, time}; null for none.
+  // Return the item at a point: {message}, {mark}, {story}, {check}, {operation}, {alarm} or {server, time}; null for none.
   find(x, y) {
     const { layout, trial } = this;
     const time = this.view.axis.back(this.view.left + (x - layout.gutter) / this.view.scale);
@@ -771,10 +775,11 @@ class Painter {
       const alarm = closest([...trial.alarms.keys()], (i) => trial.alarms[i].time, y < ROW.flags ? 60 : 4);
       return alarm === undefined ? null : { alarm };
     }
-    if (y < layout.network) {
+    if (y < layout.checks) {
       const story = closest([...trial.story.keys()], (i) => trial.story[i][1], 40);
       return story === undefined ? null : { story };
     }
+    if (y < layout.network) return findCheck(this, x, y);
     if (y < layout.top) return findOperation(this, x, y);
     const server = Math.min(trial.servers - 1, Math.floor((y - layout.top) / layout.lane));
     const onBand = Math.abs(y - this.laneY(server)) < 9 || y < this.laneY(server) - layout.lane / 2 + 14;

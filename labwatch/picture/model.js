@@ -13,7 +13,7 @@ function prepare(trial) {
   m.replies = Float64Array.from(m.n, (_, i) => (m.left[i] === NEVER ? NEVER : m.left[i]));
   m.returns = Float64Array.from(m.back, (back) => (back === NEVER ? trial.end : back));
   m.isLost = m.fate.map((place) => !["delivered", ""].includes(trial.texts[place]));
-  m.isYes = m.answer.map((place) => /^(granted|ok)/.test(trial.texts[place]));
+  m.isYes = m.answer.map((place) => /^(yes|granted|ok)/.test(trial.texts[place])); // older pages say granted
   m.endOf = m.n.map((_, i) =>
     Math.max(m.arrives[i], m.returns[i], m.ended[i] === NEVER && m.began[i] !== NEVER ? trial.end : m.ended[i]),
   );
@@ -26,6 +26,7 @@ function prepare(trial) {
     .sort((a, b) => a - b);
   trial.at = places(trial);
   prepareHistory(trial);
+  prepareChecks(trial);
   trial.modes = modes(trial);
   trial.lanes = Array.from({ length: trial.servers }, (_, server) => ({
     stretches: trial.stretches.filter((s) => s[0] === server),
@@ -152,6 +153,7 @@ function equalSteps(trial) {
     if (m.back[i] !== NEVER) times.push(m.back[i]);
   }
   for (const [, time] of trial.story) times.push(time);
+  for (const { begin, end } of trial.checks) times.push(begin, end);
   for (const [, begin] of trial.stretches) times.push(begin);
   for (const { time } of trial.alarms) times.push(time);
   const sorted = Float64Array.from(new Set(times)).sort();
@@ -235,6 +237,7 @@ function asText(trial) {
     });
   }
   trial.story.forEach(([n, time, text], i) => lines.push({ n, time, server: NEVER, text, what: { story: i } }));
+  for (const line of trial.checks.flatMap(checkLines)) lines.push(line);
   for (const [server, time, , role, term, told] of trial.stretches) {
     const text =
       role === "unknown"

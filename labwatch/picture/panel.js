@@ -26,7 +26,7 @@ function showHead(trial, jump) {
   const passed = but ? `The test passed, but ${but}.` : "The test passed.";
   byId("verdict").textContent = failure?.text ?? (trial.message || passed);
   byId("more").textContent = failure ? (trial.stuck.length ? "" : shortFacts(failure)) : trial.passed ? PASSED[trial.alarms[0]?.kind] ?? "" : "";
-  byId("verdict").className = failure || but ? "failed" : "passed";
+  byId("verdict").className = failure || but ? "failed" : trial.interrupted ? "" : "passed";
   const facts = [
     trial.seed === null ? "" : `seed ${trial.seed}`,
     trial.how,
@@ -308,6 +308,7 @@ function tipFor(trial, what, time) {
       seconds(trial.marks.time[what.mark], 4),
     ];
   if (what.operation !== undefined) return operationTip(trial, what.operation);
+  if (what.check !== undefined) return checkTip(trial.checks[what.check]);
   if (what.story !== undefined) return [trial.story[what.story][2], seconds(trial.story[what.story][1])];
   if (what.alarm !== undefined) return [`${SIGNS[trial.alarms[what.alarm].kind]} ${trial.alarms[what.alarm].text}`];
   const now = serverAt(trial, what.server, time);
@@ -349,6 +350,8 @@ const LEGEND = [
   ["sign other", "another RPC"],
 ];
 const NOTES = [
+  "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause",
+  "amber below a check: an attempt in vain, with the reason",
   "✕  lost there",
   "•  applied,  ▾  Start accepted,  ▪  printed, or a snapshot",
   "small tick under a server: it saved its state",

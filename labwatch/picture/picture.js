@@ -3,7 +3,7 @@
 class Picture {
   constructor(trial) {
     this.trial = trial;
-    this.chosen = {}; // message, mark, story, alarm, server, time, and the cursor's time; hover: a message
+    this.chosen = {}; // message, mark, story, check, alarm, server, time, and the cursor's time; hover: a message
     this.filter = { kinds: new Set(KINDS.filter((kind) => kind !== "heartbeat")), servers: new Set(), term: 0 };
     this.view = { left: 0, scale: 1, axis: trueTime(trial) };
     this.canvas = byId("picture");
@@ -126,7 +126,7 @@ class Picture {
   }
 
   // Show a time at the right, with the last two elections before it. If no server is leader then, show all elections
-  // since there was one. Without a time, show all of the trial.
+  // since there was one. Include the beginning of the check that failed. Without a time, show all of the trial.
   showBefore(end) {
     const { trial } = this;
     if (end === undefined || end === null) return this.fitAll();
@@ -139,7 +139,8 @@ class Picture {
     });
     const vain = isLed ? Infinity : leads.reduce((latest, [, begin]) => Math.max(latest, begin), -1); // from then on
     const first = elections.find((e) => e.time > vain || terms.includes(e.term))?.time ?? Math.max(trial.begin, end - 2e6);
-    const begin = Math.min(first, end - 5000);
+    const check = lastCheck(trial);
+    const begin = Math.min(first, end - 5000, check?.begin ?? end);
     const soon = Math.min(trial.end, end + (end - begin));
     const alarms = trial.alarms.map((alarm) => alarm.time).filter((time) => time > begin && time <= soon);
     const last = Math.max(end, ...alarms);
@@ -241,6 +242,11 @@ class Picture {
       this.chosen.time = trial.history.all[what.operation].called;
       panel.replaceChildren(...operationDetails(trial, what.operation, (found) => this.choose(found)));
       this.reveal(this.chosen.time);
+    } else if (what.check !== undefined) {
+      const check = trial.checks[what.check];
+      this.chosen.time = check.end;
+      panel.replaceChildren(...checkDetails(check));
+      if (check.end < this.painter.begin || check.begin > this.painter.end) this.reveal(check.end);
     } else if (what.story !== undefined) {
       this.chosen.time = trial.story[what.story][1];
       panel.replaceChildren(...storyDetails(trial, what.story));

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import itertools
 import re
 from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
 
-import labgob
-from labrpc import Loss, Request
+from fake_trial import FakeTrial
+from labrpc import Loss
 from labwatch import Journal
 from labwatch.text_timeline import columns, painted
-from raft.api import ApplyMsg
 
 
 @dataclass
@@ -55,53 +53,29 @@ class AppendEntriesReply:
     Success: bool = False
 
 
-class FakeTrial:
-    """A trial whose events a test chooses. Each event takes 2 ms, and `later` adds time."""
+class ColumnTrial(FakeTrial):
+    """A trial of connected servers, in which each event takes 1 ms."""
 
     def __init__(self, servers: int = 3) -> None:
-        self.now = 0.0
-        self.servers = servers
-        self.calls = itertools.count(1)
-        self.journal = Journal(self.tick)
-        self.journal.began_trial(servers)
-        for server in range(servers):
-            self.journal.started(server, 1, [f"{server} to {to}" for to in range(servers)])
+        super().__init__(servers, step=0.001)
         for server in range(servers):
             self.journal.connected(server, True)
 
-    def tick(self) -> float:
-        self.now += 0.002
-        return self.now
-
-    def later(self, seconds: float) -> None:
-        self.now += seconds
-
-    def call(self, server: int, to: int, args: Any, reply: Any, lost: Loss | None = None, takes: float = 0.0) -> None:
-        method = f"Raft.{type(args).__name__.removesuffix('Args')}"
-        request = Request(f"{server} to {to}", method, type(args), labgob.encode(args), type(reply), next(self.calls))
-        self.journal.sent(request)
-        if lost in (None, "reply dropped"):
-            self.journal.ended(request, labgob.encode(reply))
-        self.later(takes)
-        if lost:
-            self.journal.lost(request, lost)
-        else:
-            self.journal.delivered(request, labgob.encode(reply))
-
     def heartbeat(self, server: int, to: int, term: int, lost: Loss | None = None) -> None:
-        self.call(server, to, AppendEntriesArgs(term), AppendEntriesReply(term, True), lost)
+        self.call(server, to, AppendEntriesArgs(term), AppendEntriesReply(term, True), lost=lost)
 
     def lines(self, width: int = 100, **how: Any) -> list[str]:
         """Return the lines without their times, and without the events of `__init__`."""
-        return [line[10:] for line in columns(self.journal, width=width, **how)[1 + 2 * self.servers :]]
+        lines = [line[10:] for line in columns(self.journal, width=width, **how)]
+        return lines[1 + max(n for n, line in enumerate(lines) if re.search(r"[|:] ?connected", line)) :]
 
 
 @pytest.fixture
-def trial() -> FakeTrial:
-    return FakeTrial()
+def trial() -> ColumnTrial:
+    return ColumnTrial()
 
 
-def test_timeline_shows_election_and_counts_heartbeats(trial: FakeTrial) -> None:
+def test_timeline_shows_election_and_counts_heartbeats(trial: ColumnTrial) -> None:
     trial.call(1, 0, RequestVoteArgs(1, 1), RequestVoteReply(1, True))
     trial.call(1, 2, RequestVoteArgs(1, 1), RequestVoteReply(1), lost="request dropped")
     for _ in range(4):
@@ -122,20 +96,20 @@ def test_timeline_shows_election_and_counts_heartbeats(trial: FakeTrial) -> None
     ]
 
 
-def test_timeline_shows_replication_and_applied_commands(trial: FakeTrial) -> None:
+def test_timeline_shows_replication_and_applied_commands(trial: ColumnTrial) -> None:
     entries = [Entry(1, "a"), Entry(2, "b")]
     trial.journal.took(0, 1, "b", (2, 2, True))
     trial.call(0, 1, AppendEntriesArgs(2, 0, 0, entries), AppendEntriesReply(2, True), takes=0.5)
     trial.call(0, 2, AppendEntriesArgs(2, 1, 1, entries[1:], 1), AppendEntriesReply(3))
     trial.call(0, 1, AppendEntriesArgs(2, 1, 1, entries[1:], 1), AppendEntriesReply(2, True), lost="reply dropped")
     for index, command in enumerate("abc", 1):
-        trial.journal.applied(1, 1, ApplyMsg(CommandValid=True, Command=command, CommandIndex=index))
-    trial.later(0.1)
-    trial.journal.applied(1, 1, ApplyMsg(CommandValid=True, Command="d", CommandIndex=4))
+        trial.apply(1, index, command)
+    trial.now += 0.1
+    trial.apply(1, 4, "d")
     cells = [[cell.strip() for cell in line.split("|")[1:]] for line in trial.lines(width=370)]
     assert cells == [
         ["Start('b'): index 2, term 2", "", ""],
-        ["LEADER of term 2, entries 1 to 2 of terms 1 to 2 -> 1: ok, 0.50 s late", "", ""],
+        ["LEADER of term 2, entries 1 to 2 of terms 1 to 2 -> 1: ok, 0.51 s late", "", ""],
         ["", "follows 0 in term 2", ""],
         [
             "commit 1, entry 2 of term 2 ('b') behind 1 of term 1 -> 2: no, term 3, 1: answer lost (ok)",
@@ -148,7 +122,7 @@ def test_timeline_shows_replication_and_applied_commands(trial: FakeTrial) -> No
     ]
 
 
-def test_timeline_shows_disconnected_and_crashed_servers(trial: FakeTrial) -> None:
+def test_timeline_shows_disconnected_and_crashed_servers(trial: ColumnTrial) -> None:
     trial.journal.connected(0, False)
     trial.journal.crashed(1)
     trial.journal.noted("crash 1")
@@ -160,7 +134,7 @@ def test_timeline_shows_disconnected_and_crashed_servers(trial: FakeTrial) -> No
     ]
 
 
-def test_timeline_shows_output_dead_threads_and_failure(trial: FakeTrial) -> None:
+def test_timeline_shows_output_dead_threads_and_failure(trial: ColumnTrial) -> None:
     trial.journal.printed(2, "hello")
     trial.journal.printed(None, "who?")
     trial.journal.died(0, "ticker", "ValueError: x", "in tick, /home/alice/raft.py:7")
@@ -175,15 +149,33 @@ def test_timeline_shows_output_dead_threads_and_failure(trial: FakeTrial) -> Non
     ]
 
 
-def test_marks_are_inserted_at_their_time(trial: FakeTrial) -> None:
-    trial.later(1.0)
+def test_timeline_shows_when_a_check_began_and_why_it_tried_again(trial: ColumnTrial) -> None:
+    trial.journal.checked(1, "began", "one(7) on 3 servers")
+    for reason in ("no leader accepted it", "no leader accepted it", "server 0 gave it index 1"):
+        trial.now += 1
+        trial.journal.checked(1, "retry", reason)
+    trial.journal.noted("one(7): index 2, applied by 3")
+    trial.journal.checked(1, "passed", "index 2, applied by 3")
+    trial.journal.checked(2, "began", "nCommitted(3)")
+    trial.journal.checked(2, "ended", "applied by 0")
+    assert trial.lines() == [
+        "-- one(7) on 3 servers ...",
+        "-- one(7) on 3 servers tries again: no leader accepted it",
+        "-- one(7) on 3 servers tries again: server 0 gave it index 1",
+        "-- one(7): index 2, applied by 3",
+        "-- nCommitted(3): applied by 0",
+    ]
+
+
+def test_marks_are_inserted_at_their_time(trial: ColumnTrial) -> None:
+    trial.now += 1.0
     trial.journal.noted("one")
-    trial.later(1.0)
+    trial.now += 1.0
     trial.journal.noted("two")
     assert trial.lines(marks=[(1.5, "PAPER: two votes")]) == ["-- one", "PAPER: two votes", "-- two"]
 
 
-def test_events_after_end_of_trial_are_omitted(trial: FakeTrial) -> None:
+def test_events_after_end_of_trial_are_omitted(trial: ColumnTrial) -> None:
     trial.journal.failed("enough", False)
     trial.journal.ended_trial()
     trial.journal.noted("LEAK somewhere")
@@ -192,7 +184,7 @@ def test_events_after_end_of_trial_are_omitted(trial: FakeTrial) -> None:
 
 @pytest.mark.parametrize("servers", [3, 5, 7])
 def test_lines_are_printable_and_fit_the_width(servers: int) -> None:
-    trial = FakeTrial(servers)
+    trial = ColumnTrial(servers)
     hostile = [
         "\033[2J\x07bell",
         "\u202eright to left",
@@ -215,7 +207,7 @@ def test_lines_are_printable_and_fit_the_width(servers: int) -> None:
 
 
 def test_five_servers_have_narrow_lanes() -> None:
-    trial = FakeTrial(5)
+    trial = ColumnTrial(5)
     trial.heartbeat(3, 1, 1)
     trial.journal.connected(2, False)
     assert columns(trial.journal, width=80)[0] == "     time 0 1 2 3 4"
@@ -226,7 +218,7 @@ def test_five_servers_have_narrow_lanes() -> None:
     ]
 
 
-def test_last_option_shows_lines_before_the_failure(trial: FakeTrial) -> None:
+def test_last_option_shows_lines_before_the_failure(trial: ColumnTrial) -> None:
     for i in range(100):
         trial.journal.noted(f"before {i}")
     trial.heartbeat(2, 0, 4)
@@ -241,7 +233,7 @@ def test_last_option_shows_lines_before_the_failure(trial: FakeTrial) -> None:
     assert re.fullmatch(r"\(\d+ lines after these\)", last)
 
 
-def test_last_option_shows_lines_before_first_broken_rule(trial: FakeTrial) -> None:
+def test_last_option_shows_lines_before_first_broken_rule(trial: ColumnTrial) -> None:
     for i in range(100):
         trial.journal.noted(f"before {i}")
     trial.heartbeat(2, 0, 4)
@@ -255,12 +247,12 @@ def test_last_option_shows_lines_before_first_broken_rule(trial: FakeTrial) -> N
     assert not any("FAILED" in line for line in lines)
 
 
-def test_reply_with_unknown_field_is_shown_unchanged(trial: FakeTrial) -> None:
+def test_reply_with_unknown_field_is_shown_unchanged(trial: ColumnTrial) -> None:
     trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, True))
     assert "asks for votes -> 1: {'Term': 1, 'Agreed': True}" in re.sub(r"[|\s]+", " ", " ".join(trial.lines()))
 
 
-def test_index_in_unknown_field_is_omitted(trial: FakeTrial) -> None:
+def test_index_in_unknown_field_is_omitted(trial: ColumnTrial) -> None:
     @dataclass
     class InstallSnapshotArgs:
         Term: int = 0

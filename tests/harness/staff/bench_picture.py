@@ -11,7 +11,6 @@
 
 from __future__ import annotations
 
-import json
 import statistics
 import tempfile
 import time
@@ -68,7 +67,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, Browser.start() as browser:
         w = observe_trial(REPOSITORY / "raft/raft.py", "TestManyElections2A", 2)
         small, large = Path(folder, "small.html"), Path(folder, "large.html")
-        lines = [json.dumps(line) for line in many_messages(10_000)]
+        lines = many_messages(10_000)
         begun = time.process_time()
         made = page(lines)
         print(f"making a page of 10,000 messages: {time.process_time() - begun:.2f} s, {len(made) / 1e6:.2f} MB")

@@ -131,7 +131,7 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
     cfg.start1(0)
     rf.persister.SaveRaftState(b"too late")
     first, second = {"server": 0, "incarnation": 1}, {"server": 0, "incarnation": 2}
-    events = events_since(journal, start)
+    events = [event for event in events_since(journal, start) if event["kind"] != "check"]
     digests = [event.pop("digest") for event in events if event["kind"] == "saved"]
     assert len(set(digests)) == 3
     assert events == [
@@ -142,16 +142,37 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
         {"kind": "noted", "text": "checkTerms: {0: 3}"},
         {"kind": "took"} | first | {"command": "x", "index": -1, "term": 3, "leads": False},
         {"kind": "took"} | first | {"command": "nonsense", "index": None, "term": None, "leads": None},
-        {"kind": "took"} | first | {"command": "<list>", "index": -1, "term": 3, "leads": False},
+        {"kind": "took"} | first | {"command": "<list 1>", "index": -1, "term": 3, "leads": False},
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "applied"} | first | {"index": 1, "command": "c"},
+        {"kind": "noted", "text": "wait: index 1, applied by 1"},
         {"kind": "crash"} | first,
         {"kind": "noted", "text": "crash 0"},
         {"kind": "start"} | second,
         {"kind": "noted", "text": "start 0"},
         {"kind": "saved"} | first | {"state": 8, "snapshot": 0},
     ]
+
+
+def test_checks_and_long_pauses_are_recorded(journal: Journal, cfg: Config) -> None:
+    start = len(journal.events)
+    cfg.checkTerms()
+    cfg._trial.failed.set()  # pauses end at once
+    cfg.sleep(0.1)
+    cfg.sleep(2)
+    with pytest.raises(LabFailure):
+        cfg.checkOneLeader()
+    checks = [(e["check"], e["step"], e["text"]) for e in events_since(journal, start) if e["kind"] == "check"]
+    assert checks[:-1] == [
+        (1, "began", "checkTerms"),
+        (1, "passed", "term 3"),
+        (2, "began", "sleep 2 s"),
+        (2, "ended", ""),
+        (3, "began", "checkOneLeader"),
+        *[(3, "retry", "no leader among the connected servers")] * 9,
+    ]
+    assert checks[-1][:2] == (3, "failed")
 
 
 def test_snapshots_are_recorded() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import hashlib
-import itertools
 import json
 import re
 import zlib
@@ -14,69 +13,55 @@ from typing import Any
 
 import pytest
 
-from labwatch.journal import Said, Took
+import labgob
+from fake_trial import FakeTrial
+from labrpc import Loss, Request
+from labwatch.journal import Event, Said, Took
 from labwatch.picture import MAX_DATA, ours, page
-from labwatch.picture.data import Trial
+from labwatch.picture.data import Attempt, Trial
 from observed_trial import BROKEN, REPOSITORY, ObservedTrial, observe_trial
 
 RAFT = REPOSITORY / "raft/raft.py"
 
 
-class JournalBuilder:
-    """Writes the lines of a journal. Each event takes 1 ms; to wait longer, increase `t`."""
+UNSENT = {"Raft.AppendEntries": [{"PrevLogIndex": 0, "Entries": []}, {}]}
 
-    def __init__(self, servers: int = 3, **head: Any) -> None:
-        self.lines: list[dict[str, Any]] = [{"schema": 1, "dropped": 0, **head}]
-        self.t = 0.0
-        self._numbers = itertools.count(1)
-        self._calls = itertools.count(1)
-        self.add("begin", servers=servers)
-        for server in range(servers):
-            self.add("start", server=server, incarnation=1)
 
-    def add(self, kind: str, **fields: Any) -> int:
-        number = next(self._numbers)
-        self.t += 0.001
-        self.lines.append({"n": number, "t": round(self.t, 3), "kind": kind, **fields})
-        return number
+class PictureTrial(FakeTrial):
+    """A trial whose messages are dicts, and in which each event takes 1 ms. `header` is its journal's header."""
 
-    def of(self, server: int, kind: str, incarnation: int = 1, **fields: Any) -> int:
-        return self.add(kind, server=server, incarnation=incarnation, **fields)
+    def __init__(self, servers: int = 3, **header: Any) -> None:
+        super().__init__(servers, step=0.001)
+        self.header = {"unsent": UNSENT, **header}
 
-    def sends(self, server: int, to: int, method: str, *, incarnation: int = 1, **args: Any) -> int:
-        call = next(self._calls)
-        self.of(server, "sent", incarnation, call=call, to=to, method=f"Raft.{method}", args=args)
-        return call
+    def sends(self, server: int, to: int, method: str, *, incarnation: int = 0, **args: Any) -> Request:
+        return self.send(server, to, args, dict, method, incarnation)
 
-    def answers(self, server: int, to: int, call: int, *, delivered: bool = True, **reply: Any) -> int:
-        """Let server `to` reply to a call of `server`. Return the number of the last event."""
-        for kind in ("reached", "began"):
-            self.of(to, kind, call=call)
-        self.of(to, "ended", call=call, reply=reply)
-        self.of(to, "replied", call=call)
-        if delivered:
-            return self.of(server, "delivered", call=call, reply=reply)
-        return self.of(server, "lost", call=call, why="reply dropped")
+    def answers(self, request: Request, *, lost: Loss | None = None, **reply: Any) -> None:
+        self.arrive(request)
+        self.answer(request, reply, lost=lost)
 
-    def elects(self, server: int, term: int, voters: list[int], absent: list[int]) -> dict[int, int]:
+    def elects(self, server: int, term: int, voters: list[int], absent: list[int]) -> dict[int, Event]:
         """Let a server request all votes and send heartbeats. Return the event in which each vote arrives, by voter."""
         calls = {to: self.sends(server, to, "RequestVote", Term=term, CandidateId=server) for to in [*voters, *absent]}
-        votes = {to: self.answers(server, to, calls[to], Term=term, VoteGranted=True) for to in voters}
-        for to in absent:
-            self.of(server, "lost", call=calls[to], why="disabled")
+        votes = {}
         for to in voters:
-            self.answers(server, to, self.sends(server, to, "AppendEntries", Term=term), Term=term, Success=True)
+            self.answers(calls[to], Term=term, VoteGranted=True)
+            votes[to] = self.journal.events[-1]
+        for to in absent:
+            self.journal.lost(calls[to], "disabled")
+        for to in voters:
+            self.answers(self.sends(server, to, "AppendEntries", Term=term), Term=term, Success=True)
         return votes
 
-    def says(self, server: int, term: int, leads: bool) -> None:
-        self.of(server, "asked")
-        self.of(server, "said", term=term, leads=leads)
+    def lines(self) -> list[str]:
+        return list(self.journal.lines(**self.header))
 
-    def trial(self) -> Trial:
-        return Trial(self.lines)
+    def data(self) -> Trial:
+        return Trial(map(json.loads, self.lines()))
 
     def roles(self, server: int) -> list[str]:
-        return [f"{s.role} {s.term}" for s in self.trial().lanes[server].roles.stretches]
+        return [f"{s.role} {s.term}" for s in self.data().lanes[server].roles.stretches]
 
 
 def page_data(page: str) -> dict[str, Any]:
@@ -87,34 +72,34 @@ def page_data(page: str) -> dict[str, Any]:
     return data
 
 
-def two_votes() -> JournalBuilder:
+def two_votes() -> PictureTrial:
     """In term 7, server 0 votes for 2 and for 4. Both send heartbeats, and no server notices."""
-    journal = JournalBuilder(
+    fake = PictureTrial(
         servers=5, test="TestManyElections2A", seed=7, mode="virtual", repeat="pytest -m 2A --sim --seed 7"
     )
-    journal.add("noted", text="begin Test (2A): multiple elections")
-    journal.elects(1, 6, [0, 2, 3, 4], [])
-    journal.t += 0.3
-    journal.of(1, "connect", yes=False)
-    journal.t += 0.4
-    first = journal.elects(2, 7, [0, 3], [1, 4])
-    journal.says(2, 7, True)
-    journal.add("noted", text="checkOneLeader: 2 of {0: (7, False), 2: (7, True)}")
-    journal.of(2, "connect", yes=False)
-    journal.t += 0.15
-    second = journal.elects(4, 7, [0, 3], [1, 2])
-    journal.says(4, 7, True)
-    journal.t += 0.3
-    journal.add("end")
-    journal.lines[0]["broken"] = [
+    fake.journal.noted("begin Test (2A): multiple elections")
+    fake.elects(1, 6, [0, 2, 3, 4], [])
+    fake.now += 0.3
+    fake.journal.connected(1, False)
+    fake.now += 0.4
+    first = fake.elects(2, 7, [0, 3], [1, 4])
+    fake.state(2, 7, True)
+    fake.journal.noted("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}")
+    fake.journal.connected(2, False)
+    fake.now += 0.15
+    second = fake.elects(4, 7, [0, 3], [1, 2])
+    fake.state(4, 7, True)
+    fake.now += 0.3
+    fake.journal.ended_trial()
+    fake.header["broken"] = [
         {
             "rule": "two votes",
             "message": "server 0 voted for 2 and for 4, both in term 7 (Figure 2, RequestVote, rule 2)",
-            "t": journal.lines[second[0]]["t"],
-            "events": [first[0], second[0]],
+            "t": second[0].time,
+            "events": [first[0].number, second[0].number],
         }
     ]
-    return journal
+    return fake
 
 
 def header(w: ObservedTrial, test: str) -> dict[str, Any]:
@@ -128,91 +113,91 @@ def header(w: ObservedTrial, test: str) -> dict[str, Any]:
 
 
 def test_role_is_unknown_without_evidence():
-    journal = JournalBuilder()
-    journal.says(0, 1, False)
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0", "follower 1"]
-    assert journal.roles(1) == ["unknown 0"]
+    fake = PictureTrial()
+    fake.state(0, 1, False)
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "follower 1"]
+    assert fake.roles(1) == ["unknown 0"]
 
 
 def test_role_changes_from_candidate_to_leader():
-    journal = JournalBuilder()
-    call = journal.sends(0, 1, "RequestVote", Term=1, CandidateId=0)
-    journal.answers(0, 1, call, Term=1, VoteGranted=True)
-    journal.sends(0, 1, "AppendEntries", Term=1)
-    journal.sends(0, 2, "RequestVote", Term=1, CandidateId=0)  # sent by a delayed thread
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0", "candidate 1", "leader 1"]
-    assert journal.roles(1) == ["unknown 0", "follower 1"]
+    fake = PictureTrial()
+    call = fake.sends(0, 1, "RequestVote", Term=1, CandidateId=0)
+    fake.answers(call, Term=1, VoteGranted=True)
+    fake.sends(0, 1, "AppendEntries", Term=1)
+    fake.sends(0, 2, "RequestVote", Term=1, CandidateId=0)  # sent by a delayed thread
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "candidate 1", "leader 1"]
+    assert fake.roles(1) == ["unknown 0", "follower 1"]
 
 
 def test_role_of_a_leader_is_unknown_after_a_newer_term():
-    journal = JournalBuilder()
-    call = journal.sends(0, 1, "append_entries", term=1)
-    journal.answers(0, 1, call, term=5)
-    journal.says(1, 5, False)
-    assert journal.roles(0) == ["unknown 0", "leader 1", "unknown 1"]
-    assert [s.told for s in journal.trial().lanes[0].roles.stretches] == [0, 0, 5]
-    journal.says(0, 5, False)
-    journal.add("end")
-    assert journal.roles(0)[-1] == "follower 5"
+    fake = PictureTrial()
+    call = fake.sends(0, 1, "append_entries", term=1)
+    fake.answers(call, term=5)
+    fake.state(1, 5, False)
+    assert fake.roles(0) == ["unknown 0", "leader 1", "unknown 1"]
+    assert [s.told for s in fake.data().lanes[0].roles.stretches] == [0, 0, 5]
+    fake.state(0, 5, False)
+    fake.journal.ended_trial()
+    assert fake.roles(0)[-1] == "follower 5"
 
 
 def test_late_getstate_result_does_not_change_the_role():
-    journal = JournalBuilder()
-    journal.of(0, "asked")
-    journal.sends(0, 1, "RequestVote", Term=7)
-    journal.of(0, "said", term=6, leads=False)  # the reply to the earlier question
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0", "candidate 7"]
+    fake = PictureTrial()
+    fake.journal.asked(0, 1)
+    fake.sends(0, 1, "RequestVote", Term=7)
+    fake.journal.said(0, 1, (6, False))  # the reply to the earlier question
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "candidate 7"]
 
 
 def test_term_decreases_if_getstate_reports_it():
-    journal = JournalBuilder()
-    journal.says(0, 6, True)
-    journal.says(0, 2, False)
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0", "leader 6", "follower 2"]
+    fake = PictureTrial()
+    fake.state(0, 6, True)
+    fake.state(0, 2, False)
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "leader 6", "follower 2"]
 
 
 def test_role_is_unknown_after_a_restart():
-    journal = JournalBuilder()
-    journal.says(0, 3, True)
-    journal.of(0, "crash")
-    journal.sends(0, 1, "AppendEntries", Term=3)
-    journal.add("start", server=0, incarnation=2)
-    journal.sends(0, 1, "AppendEntries", Term=3)
-    journal.says(1, 3, False)
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0", "leader 3", "unknown 0"]
-    assert journal.trial().lanes[0].down == [[7000, 9000]]
+    fake = PictureTrial()
+    fake.state(0, 3, True)
+    fake.crash(0)
+    fake.sends(0, 1, "AppendEntries", Term=3)
+    fake.start(0)
+    fake.sends(0, 1, "AppendEntries", Term=3, incarnation=1)
+    fake.state(1, 3, False)
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "leader 3", "unknown 0"]
+    assert fake.data().lanes[0].down == [[7000, 9000]]
 
 
 def test_lost_reply_reveals_role_unless_server_crashed():
-    journal = JournalBuilder()
-    call = journal.sends(0, 1, "AppendEntries", Term=4)
-    journal.answers(0, 1, call, delivered=False, Term=4, Success=True)
-    call = journal.sends(0, 2, "AppendEntries", Term=4)
-    journal.of(2, "began", call=call)
-    journal.of(2, "ended", call=call, reply={"Term": 4, "Success": True})
-    journal.of(0, "lost", call=call, why="server gone")
-    journal.add("end")
-    assert journal.roles(1) == ["unknown 0", "follower 4"]
-    assert journal.roles(2) == ["unknown 0"]
+    fake = PictureTrial()
+    call = fake.sends(0, 1, "AppendEntries", Term=4)
+    fake.answers(call, lost="reply dropped", Term=4, Success=True)
+    call = fake.sends(0, 2, "AppendEntries", Term=4)
+    fake.arrive(call)
+    fake.journal.ended(call, labgob.encode({"Term": 4, "Success": True}))
+    fake.journal.lost(call, "server gone")
+    fake.journal.ended_trial()
+    assert fake.roles(1) == ["unknown 0", "follower 4"]
+    assert fake.roles(2) == ["unknown 0"]
 
 
 def test_vote_request_with_extra_field_makes_no_candidate():
-    journal = JournalBuilder()
-    journal.sends(0, 1, "RequestVote", Term=4, PreVote=True)
-    journal.add("end")
-    assert journal.roles(0) == ["unknown 0"]
+    fake = PictureTrial()
+    fake.sends(0, 1, "RequestVote", Term=4, PreVote=True)
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0"]
 
 
 def test_events_after_end_of_trial_are_not_drawn():
-    journal = JournalBuilder()
-    journal.add("end")
-    journal.says(0, 1, True)
-    assert journal.roles(0) == ["unknown 0"]
+    fake = PictureTrial()
+    fake.journal.ended_trial()
+    fake.state(0, 1, True)
+    assert fake.roles(0) == ["unknown 0"]
 
 
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFigure82C"])
@@ -237,20 +222,20 @@ def test_drawn_leaders_of_reference_raft_match_getstate(test):
 
 
 def test_election_lists_granted_refused_and_missing_votes():
-    journal = JournalBuilder(servers=5, unsent={"Raft.RequestVote": [{}, {"VoteGranted": False}]})
-    calls = [journal.sends(0, to, "RequestVote", Term=2, CandidateId=0) for to in (1, 2, 3, 4)]
-    journal.answers(0, 1, calls[0], Term=2, VoteGranted=True)
-    journal.answers(0, 2, calls[1], Term=2)
-    journal.of(0, "lost", call=calls[2], why="disabled")
-    [election] = journal.trial().elections
+    fake = PictureTrial(servers=5, unsent={"Raft.RequestVote": [{}, {"VoteGranted": False}]})
+    calls = [fake.sends(0, to, "RequestVote", Term=2, CandidateId=0) for to in (1, 2, 3, 4)]
+    fake.answers(calls[0], Term=2, VoteGranted=True)
+    fake.answers(calls[1], Term=2)
+    fake.journal.lost(calls[2], "disabled")
+    [election] = fake.data().elections
     assert (election.server, election.term) == (0, 2)
     assert [election.granted, election.refused, election.lost, election.waiting] == [[1], [2], [3], [4]]
 
 
 def test_vote_in_an_unknown_field_is_not_a_refusal():
-    journal = JournalBuilder(unsent={"Raft.RequestVote": [{}, {"Granted": False}]})
-    journal.answers(0, 1, journal.sends(0, 1, "RequestVote", Term=2, CandidateId=0), Term=2, Granted=True)
-    trial = journal.trial()
+    fake = PictureTrial(unsent={"Raft.RequestVote": [{}, {"Agreed": False}]})
+    fake.answers(fake.sends(0, 1, "RequestVote", Term=2, CandidateId=0), Term=2, Agreed=True)
+    trial = fake.data()
     assert [m.answer for m in trial.messages] == [""]
     assert (trial.elections[0].granted, trial.elections[0].refused) == ([], [])
 
@@ -258,48 +243,45 @@ def test_vote_in_an_unknown_field_is_not_a_refusal():
 @pytest.mark.parametrize(
     ("method", "args", "kind", "label"),
     [
-        ("RequestVote", {"Term": 3}, "vote", "vote?, term 3"),
+        ("RequestVote", {"Term": 3}, "vote", "asks for votes, term 3"),
         ("AppendEntries", {"Term": 3, "LeaderCommit": 7}, "heartbeat", "heartbeat, term 3, commit 7"),
         ("AppendEntries", {"Term": 3, "PrevLogIndex": 4, "Entries": [{"Term": 2}]}, "entries", "entry 5 of term 2"),
         ("append_entries", {"entries": [{"term": 1}, {"term": 3}]}, "entries", "2 entries of terms 1 to 3"),
-        ("AppendEntries", {"Entries": [{"Term": 1}] * 200 + ["... of 500"]}, "entries", "entries 1 to 500 of term 1"),
-        ("InstallSnapshot", {"Term": 3, "LastIncludedIndex": 9}, "snapshot", "snapshot to 9, term 3"),
+        ("AppendEntries", {"Entries": [{"Term": 1}] * 500}, "entries", "entries 1 to 500 of term 1"),
+        ("InstallSnapshot", {"Term": 3, "LastIncludedIndex": 9}, "snapshot", "snapshot up to 9, term 3"),
         ("InstallSnapshot", {"Term": 3, "Index": 9}, "snapshot", "snapshot, term 3"),
         ("PreVote", {"Term": 3}, "other", "PreVote"),
-        ("AppendEntries", "7 bytes", "heartbeat", "heartbeat"),
+        ("AppendEntries", b"1234567", "heartbeat", "AppendEntries"),
     ],
 )
 def test_message_label_describes_the_request(method, args, kind, label):
-    journal = JournalBuilder(unsent={"Raft.AppendEntries": [{"PrevLogIndex": 0}, {}]})
-    call = journal.sends(0, 1, method)
-    journal.lines[-1]["args"] = args
-    [message] = journal.trial().messages
+    fake = PictureTrial()
+    fake.send(0, 1, args, dict, method)
+    [message] = fake.data().messages
     assert (message.kind, message.label) == (kind, label)
-    assert call == 1
 
 
 def test_broken_rule_becomes_an_alarm_at_its_messages():
-    journal = JournalBuilder()
-    call = journal.sends(0, 1, "RequestVote", Term=2)
-    sent = len(journal.lines) - 1
-    journal.answers(0, 1, call, Term=2, VoteGranted=True)
-    delivered = len(journal.lines) - 1
-    journal.lines[0]["broken"] = [
-        {"rule": "x", "message": "server 1 ...", "t": 0.009, "events": [sent, delivered, 4711]}
-    ]
-    [alarm] = journal.trial().alarms
+    fake = PictureTrial()
+    call = fake.sends(0, 1, "RequestVote", Term=2)
+    sent = fake.last_event
+    fake.answers(call, Term=2, VoteGranted=True)
+    delivered = fake.last_event
+    fake.header["broken"] = [{"rule": "x", "message": "server 1 ...", "t": 0.009, "events": [sent, delivered, 4711]}]
+    [alarm] = fake.data().alarms
     assert (alarm.kind, alarm.time, alarm.text) == ("paper", 9000, "server 1 ...")
     assert [(place.n, place.server) for place in alarm.shows] == [(sent, 0), (sent, 0)]
 
 
 def test_failure_alarm_has_the_time_of_the_failure():
-    journal = JournalBuilder(message="expected one leader, got none: at 5.0 s\nand more")
-    journal.add("noted", text="checkOneLeader: ...")
-    noted = journal.add("noted", text="FAILED expected one leader")
-    journal.add("noted", text="the test ends here: LabFailure; its threads are")
-    journal.add("noted", text="    server 0 ticker: in Raft.ticker, raft.py:7")
-    journal.add("end")
-    trial = journal.trial()
+    fake = PictureTrial(message="expected one leader, got none: at 5.0 s\nand more")
+    fake.journal.noted("checkOneLeader: ...")
+    fake.journal.noted("FAILED expected one leader")
+    noted = fake.last_event
+    fake.journal.noted("the test ends here: LabFailure; its threads are")
+    fake.journal.noted("    server 0 ticker: in Raft.ticker, raft.py:7")
+    fake.journal.ended_trial()
+    trial = fake.data()
     [alarm] = trial.alarms
     assert (alarm.kind, alarm.time, alarm.text) == ("failure", noted * 1000, "expected one leader, got none: at 5.0 s")
     assert alarm.detail.endswith("and more")
@@ -313,7 +295,7 @@ def test_deadlock_lists_blocking_threads_first():
         "server 1 RequestVote waits in ClientEnd.Call while holding mu",
     ]
     facts = "no answer: for 10 s. The threads:\n\n  " + "\n\n  ".join(threads)
-    trial = JournalBuilder(message="no answer", facts=facts).trial()
+    trial = PictureTrial(message="no answer", facts=facts).data()
     assert trial.alarms[0].detail == "no answer: for 10 s."
     assert trial.stuck == [threads[2], threads[1].replace("/home/me/", "")]
     assert trial.idle == [threads[0].replace("/home/me/", "")]
@@ -322,29 +304,27 @@ def test_deadlock_lists_blocking_threads_first():
 @pytest.mark.parametrize("cause", ["race", "paper"])
 def test_race_or_broken_rule_as_failure_gives_one_alarm(cause):
     race = {"summary": "x: read / write", "owner": "server 2", "t": 0.003, "report": "DATA RACE ..."}
-    journal = JournalBuilder(
-        message="failed", cause=cause, races=[race], broken=[{"message": "server 1 ...", "t": 0.002}]
-    )
-    alarms = journal.trial().alarms
+    fake = PictureTrial(message="failed", cause=cause, races=[race], broken=[{"message": "server 1 ...", "t": 0.002}])
+    alarms = fake.data().alarms
     assert [(alarm.kind, alarm.time) for alarm in alarms] == [("paper", 2000), ("race", 3000)]
     assert [(place.server, place.time) for place in alarms[1].shows] == [(2, 3000)]
 
 
 def test_two_commands_at_one_index_give_an_alarm():
-    journal = JournalBuilder()
-    journal.of(0, "applied", index=1, command=11)
-    journal.of(1, "applied", index=1, command=11)
-    journal.of(2, "applied", index=1, command=12)
-    [alarm] = journal.trial().alarms
+    fake = PictureTrial()
+    fake.apply(0, 1, 11)
+    fake.apply(1, 1, 11)
+    fake.apply(2, 1, 12)
+    [alarm] = fake.data().alarms
     assert alarm.text == "server 2 applied 12 at index 1, where server 0 had applied 11 at 0.005 s"
 
 
 def test_output_and_dead_threads_become_marks_of_the_server():
-    journal = JournalBuilder()
-    journal.add("printed", server=1, text="I lead")
-    journal.add("printed", text="who says this?")
-    journal.add("died", server=2, thread="ticker", what="KeyError: 3", where="raft.py:9")
-    trial = journal.trial()
+    fake = PictureTrial()
+    fake.journal.printed(1, "I lead")
+    fake.journal.printed(None, "who says this?")
+    fake.journal.died(2, "ticker", "KeyError: 3", "raft.py:9")
+    trial = fake.data()
     assert [(m.server, m.kind, m.text) for m in trial.marks] == [
         (1, "printed", "I lead"),
         (2, "died", "ticker died: KeyError: 3, raft.py:9"),
@@ -353,16 +333,62 @@ def test_output_and_dead_threads_become_marks_of_the_server():
 
 
 def test_incomplete_journal_is_drawn_from_its_first_event():
-    journal = JournalBuilder(message="x")
-    call = journal.sends(0, 1, "AppendEntries", Term=2)
-    journal.answers(0, 1, call, Term=2, Success=True)
-    journal.says(0, 2, True)
-    journal.lines[1:7] = []  # the beginning, and the request
-    journal.add("end")
-    trial = journal.trial()
+    fake = PictureTrial(message="x")
+    call = fake.sends(0, 1, "AppendEntries", Term=2)
+    fake.answers(call, Term=2, Success=True)
+    fake.state(0, 2, True)
+    fake.journal.ended_trial()
+    lines = fake.lines()
+    del lines[1:7]  # the beginning, and the request
+    trial = Trial(map(json.loads, lines))
     assert trial.messages == []
-    assert journal.roles(0) == ["unknown 0", "leader 2"]
+    assert [(s.role, s.term) for s in trial.lanes[0].roles.stretches] == [("unknown", 0), ("leader", 2)]
     assert trial.begin == 7000
+
+
+# --- the test's checks ---
+
+
+def test_check_has_its_times_its_result_and_its_attempts():
+    fake = PictureTrial()
+    fake.journal.checked(1, "began", "one(7) on 3 servers")
+    fake.journal.checked(2, "began", "one(8) on 3 servers")
+    for reason in ("no leader", "no leader", "too few"):
+        fake.journal.checked(1, "retry", reason)
+    fake.journal.checked(1, "passed", "index 1")
+    fake.journal.checked(9, "failed", "its beginning is no longer in the journal")
+    first, second = fake.data().checks
+    assert (first.name, first.begin, first.end, first.verdict) == ("one(7) on 3 servers", 5000, 10000, "passed")
+    assert first.attempts == [Attempt(5000, 8000, "no leader", 2), Attempt(8000, 9000, "too few")]
+    assert (second.end, second.verdict, second.attempts) == (11000, "unfinished", [])
+
+
+def test_checks_of_a_lab_test_show_what_it_waited_for():
+    w = observe_trial(RAFT, "TestFailNoAgree2B", 1)
+    checks = Trial(map(json.loads, w.journal.lines())).checks
+    assert [(check.name, check.verdict) for check in checks] == [
+        ("one(10) on 5 servers", "passed"),
+        ("checkOneLeader", "passed"),
+        ("sleep 2 s", "ended"),
+        ("nCommitted(2)", "ended"),
+        ("checkOneLeader", "passed"),
+        ("one(1000) on 5 servers", "passed"),
+    ]
+    assert checks[0].attempts[0].reason == "no leader accepted it"
+    assert checks[3].result == "applied by 0"
+
+
+def test_failed_check_lasts_until_the_failure():
+    w = observe_trial(BROKEN / "needs_all_votes.py", "TestReElection2A", 1)
+    trial = Trial(map(json.loads, w.journal.lines()))
+    check = trial.checks[-1]
+    assert (check.name, check.verdict, check.end) == ("checkOneLeader", "failed", trial.failed)
+    assert check.result.startswith("expected one leader, got none")
+    assert [attempt.count for attempt in check.attempts] == [9]
+
+
+def test_interrupted_trial_has_no_failure():
+    assert PictureTrial(message="interrupted by Ctrl-C", interrupted=True).data().alarms == []
 
 
 # --- the page ---
@@ -395,18 +421,25 @@ HOSTILE = [
 ]
 
 
+def sendable(text: str) -> str:
+    """Return a text without unpaired surrogates, which no message can carry."""
+    return text.encode(errors="replace").decode()
+
+
 def hostile() -> Iterator[str]:
     """Yield pages of journals in which every text is hostile."""
     for text in HOSTILE:
-        journal = JournalBuilder(
+        fake = PictureTrial(
             test=text, message=text, repeat=text, solution=text, causes=[text], broken=[{"message": text, "t": 0.01}]
         )
-        call = journal.sends(0, 1, text, Term=1, **{text: text})
-        journal.answers(0, 1, call, **{text: [text]})
-        journal.add("printed", server=0, text=text)
-        journal.add("noted", text=text)
-        journal.of(0, "applied", index=1, command=text)
-        yield page(map(json.dumps, journal.lines))
+        sent = sendable(text)
+        fake.answers(fake.sends(0, 1, text, Term=1, **{sent: sent}), **{sent: [sent]})
+        fake.journal.checked(1, "began", text)
+        fake.journal.checked(1, "retry", text)
+        fake.journal.printed(0, text)
+        fake.journal.noted(text)
+        fake.apply(0, 1, text)
+        yield page(fake.lines())
 
 
 def test_text_of_a_submission_is_escaped_in_the_page():
@@ -450,6 +483,7 @@ def test_too_large_trial_loses_its_earliest_events(monkeypatch):
     assert data["begin"] > 0
 
 
+@pytest.mark.release
 def test_page_of_the_longest_lab_test_is_below_2_mb():
     w = observe_trial(RAFT, "TestReliableChurn2C", 1)
     made = page(w.journal.lines(test="TestReliableChurn2C"))
@@ -493,15 +527,15 @@ def test_page_links_a_broken_rule_to_conflicting_votes():
     assert {messages["kind"][row] for row in rows} == {"vote"}
     assert len({messages["server"][row] for row in rows}) == 2
     assert len({messages["term"][row] for row in rows}) == 1
-    assert data["texts"][messages["answer"][rows[1]]] == "granted"
+    assert data["texts"][messages["answer"][rows[1]]] == "yes"
 
 
 # --- untrusted pages ---
 
 
 def test_only_data_is_taken_from_an_untrusted_page():
-    journal = two_votes()
-    made = page(map(json.dumps, journal.lines))
+    fake = two_votes()
+    made = page(fake.lines())
     hostile = made.replace("<body>", "<body><script>alert(1)</script>").replace("default-src 'none'", "default-src *")
     assert ours(hostile, "TestManyElections2A") == made
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -13,9 +15,9 @@ import pytest
 import browser
 from browser import Browser, Page
 from kvraft.history import Operation, describe
-from labwatch.picture import page, write
+from labwatch.picture import ours, page, write
 from observed_trial import BROKEN, REPOSITORY, observe_trial
-from test_picture import HOSTILE, JournalBuilder, header, two_votes
+from test_picture import HOSTILE, PictureTrial, header, page_data, sendable, two_votes
 
 RULE = "server 1 voted for 0 and for 2, both in term 4"
 
@@ -30,32 +32,26 @@ def chromium() -> Iterator[Browser]:
 
 @pytest.fixture(scope="module")
 def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return a folder with three pages.
-
-    `no_leader.html` shows a failed test, `two_votes.html` a passed test with a broken rule, and `many.html` 10,000
-    messages.
-    """
+    """Return a folder with `no_leader.html`, a failed test, and `two_votes.html`, a passed test with a broken rule."""
     folder = tmp_path_factory.mktemp("pages with spaces & signs #1")
     no_leader = observe_trial(BROKEN / "needs_all_votes.py", "TestReElection2A", 1)
     write(folder / "no_leader.html", page(no_leader.journal.lines(**header(no_leader, "TestReElection2A"))))
-    write(folder / "two_votes.html", page(map(json.dumps, two_votes().lines)))
-    write(folder / "many.html", page(map(json.dumps, many_messages(10_000))))
+    write(folder / "two_votes.html", page(two_votes().lines()))
     return folder
 
 
-def many_messages(count: int, servers: int = 7) -> list[dict[str, Any]]:
+def many_messages(count: int, servers: int = 7) -> list[str]:
     """Return a journal in which a leader sends entries to its followers in turn: `count` messages in about 20 s."""
-    journal = JournalBuilder(servers=servers, test="TestMany", message="only 0 decided for index 1; wanted 7")
-    journal.sends(0, 1, "RequestVote", Term=1)
+    fake = PictureTrial(servers=servers, test="TestMany", message="only 0 decided for index 1; wanted 7")
+    fake.step = 20 / (6 * count)  # a Call has six events
+    fake.sends(0, 1, "RequestVote", Term=1)
     for k in range(count - 1):
         to = 1 + k % (servers - 1)
-        call = journal.sends(0, to, "AppendEntries", Term=1, PrevLogIndex=k, Entries=[{"Term": 1, "Command": k}])
-        journal.answers(0, to, call, Term=1, Success=k % 7 > 0)
-    journal.add("noted", text="FAILED only 0 decided")
-    journal.add("end")
-    for line in journal.lines[1:]:
-        line["t"] /= 3.5
-    return journal.lines
+        call = fake.sends(0, to, "AppendEntries", Term=1, PrevLogIndex=k, Entries=[{"Term": 1, "Command": k}])
+        fake.answers(call, Term=1, Success=k % 7 > 0)
+    fake.journal.noted("FAILED only 0 decided")
+    fake.journal.ended_trial()
+    return fake.lines()
 
 
 # Evaluate a JavaScript expression with the fields of the page's Picture.
@@ -124,43 +120,43 @@ def test_page_of_a_passed_test_shows_broken_rules(chromium, pages):
 
 
 def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
-    journal = JournalBuilder(message="only 0 decided for index 1; wanted 3")
+    fake = PictureTrial(message="only 0 decided for index 1; wanted 3")
     for term in (1, 2, 3):
-        journal.elects(term % 3, term, [(term + 1) % 3], [])
-        journal.t += 0.5
-    journal.add("noted", text="FAILED only 0 decided")
-    journal.add("end")
-    write(tmp_path / "page.html", page(map(json.dumps, journal.lines)))
+        fake.elects(term % 3, term, [(term + 1) % 3], [])
+        fake.now += 0.5
+    fake.journal.noted("FAILED only 0 decided")
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
     assert evaluate(shown, "trial.elections.filter((e) => e.time >= painter.begin).map((e) => e.term)") == [2, 3]
 
 
 def test_page_says_if_the_test_failed_only_by_a_paper_rule(chromium, tmp_path):
-    journal = JournalBuilder(message=RULE, cause="paper", broken=[{"message": RULE, "t": 0.004}])
-    journal.add("end")
-    write(tmp_path / "page.html", page(map(json.dumps, journal.lines)))
+    fake = PictureTrial(message=RULE, cause="paper", broken=[{"message": RULE, "t": 0.004}])
+    write(tmp_path / "page.html", page(fake.lines()))
     more = "document.getElementById('more').textContent"
     assert chromium.open(tmp_path / "page.html").value(more).startswith("The lab's own test passed")
-    journal.add("noted", text="FAILED of something else")
-    journal.lines.append(journal.lines.pop(-2))  # its end
-    write(tmp_path / "page.html", page(map(json.dumps, journal.lines)))
+    fake.journal.noted("FAILED of something else")
+    write(tmp_path / "page.html", page(fake.lines()))
     assert chromium.open(tmp_path / "page.html").value(more) == ""
 
 
 @pytest.mark.parametrize("verdict", [RULE, "expected one leader, got none"])
 def test_broken_rule_that_is_a_likely_cause_is_shown_once(chromium, tmp_path, verdict):
     cause = f"the paper forbids this: {RULE}; the answer came from RequestVote (my.py:7)"
-    journal = JournalBuilder(message=verdict, causes=[cause, "no server saves"], broken=[{"message": RULE, "t": 0.004}])
-    journal.add("end")
-    write(tmp_path / "page.html", page(map(json.dumps, journal.lines)))
+    fake = PictureTrial(message=verdict, causes=[cause, "no server saves"], broken=[{"message": RULE, "t": 0.004}])
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
     head = chromium.open(tmp_path / "page.html").value("document.querySelector('header').innerText")
     assert [
         head.count(words) for words in (verdict, RULE, "answer came from RequestVote (my.py:7)", "no server saves")
     ] == [1] * 4
 
 
-def test_page_with_ten_thousand_messages_can_be_moved(chromium, pages):
-    shown = chromium.open(pages / "many.html")
+@pytest.mark.release
+def test_page_with_ten_thousand_messages_can_be_moved(chromium, tmp_path):
+    write(tmp_path / "many.html", page(many_messages(10_000)))
+    shown = chromium.open(tmp_path / "many.html")
     shown.press("0")
     assert evaluate(shown, "[trial.messages.count, painter.seen]") == [10_000, 10_000]
     shown.press("+")
@@ -205,7 +201,7 @@ def test_hovering_over_a_message_shows_a_tooltip(chromium, pages):
     shown.press("b")
     shown.move(*place_of(shown, evaluate(shown, "trial.at.get(trial.alarms[chosen.alarm].shows[0].n).message")))
     assert "RequestVote" in shown.value("document.getElementById('tip').innerText")
-    assert "granted" in shown.value("document.getElementById('tip').innerText")
+    assert "→ yes" in shown.value("document.getElementById('tip').innerText")
 
 
 def test_click_on_a_lane_shows_the_state_of_its_server(chromium, pages):
@@ -220,14 +216,39 @@ def test_click_on_a_lane_shows_the_state_of_its_server(chromium, pages):
     assert "network\ndisconnected" in panel(shown)
 
 
+def test_failed_check_is_a_red_bar_that_tells_why_it_tried_again(chromium, pages):
+    shown = chromium.open(pages / "no_leader.html")
+    begin, end = evaluate(shown, "[lastCheck(trial).begin, lastCheck(trial).end]")
+    assert evaluate(shown, f"painter.begin < {begin} && {end} < painter.end")
+    x, y = evaluate(shown, f"[painter.x({(begin + 9 * end) / 10}), checkY(painter, 0) + 1]")
+    red, green, blue, _ = evaluate(shown, f"[...painter.c.getImageData({x}, {y}, 1, 1).data]")
+    assert red > max(green, blue) + 20
+    left, top = shown.value(
+        "(({ left, top }) => [left, top])(document.getElementById('picture').getBoundingClientRect())"
+    )
+    shown.click(left + x, top + y)
+    for words in ("✖ checkOneLeader", "expected one leader", "no leader among the connected servers (9 times)"):
+        assert words in panel(shown)
+
+
+def test_page_data_of_an_older_release_is_drawn_without_checks(chromium, pages, tmp_path):
+    data = page_data((pages / "no_leader.html").read_text())
+    del data["checks"], data["interrupted"]
+    packed = base64.b64encode(zlib.compress(json.dumps(data).encode())).decode()
+    write(tmp_path / "old.html", ours(f'<script id="data">{packed}</script>', "old"))
+    shown = chromium.open(tmp_path / "old.html")
+    assert evaluate(shown, "[trial.checkRows, painter.seen > 0]") == [0, True]
+    assert shown.complaints == []
+
+
 def test_applied_commands_are_reset_after_a_restart(chromium, tmp_path):
-    journal = JournalBuilder()
-    journal.of(0, "applied", index=1, command=11)
-    journal.of(0, "crash")
-    journal.add("start", server=0, incarnation=2)  # at 0.007 s
-    journal.t += 0.1
-    journal.add("end")
-    write(tmp_path / "page.html", page(map(json.dumps, journal.lines)))
+    fake = PictureTrial()
+    fake.apply(0, 1, 11)
+    fake.crash(0)
+    fake.start(0)  # at 0.007 s
+    fake.now += 0.1
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
     evaluate(shown, "picture.choose({ server: 0, time: 5500 })")
     assert "applied\n1: 11" in panel(shown)
@@ -341,7 +362,7 @@ def test_page_contains_the_trial_as_text(chromium, pages):
     text = shown.value("document.getElementById('lines').textContent")
     for word in (
         "server 0  candidate of term",
-        "Raft.RequestVote to server 2: vote?",
+        "Raft.RequestVote to server 2: asks for votes",
         "checkOneLeader",
         "✖ expected one leader",
     ):
@@ -353,7 +374,7 @@ def test_page_contains_the_trial_as_text(chromium, pages):
 
 @pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
 def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
-    journal = JournalBuilder(
+    fake = PictureTrial(
         test=text,
         message=text,
         repeat=text,
@@ -361,16 +382,18 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
         broken=[{"message": text, "t": 0.006}],
         races=[{"summary": text, "report": text, "t": 0.007}],
     )
-    call = journal.sends(0, 1, text, Term=1, **{text: {text: [text]}})
-    journal.answers(0, 1, call, **{text: text})
+    sent = sendable(text)
+    fake.answers(fake.sends(0, 1, text, Term=1, **{sent: {sent: [sent]}}), **{sent: sent})
+    for step in ("began", "retry", "failed"):
+        fake.journal.checked(1, step, text)
     for server in (0, 1):
-        journal.add("printed", server=server, text=text)
-    journal.add("noted", text=text)
-    journal.add("noted", text=f"the test ends here: {text}; its threads are")
-    journal.add("noted", text=f"    {text}")
-    journal.of(0, "applied", index=1, command=text)
+        fake.journal.printed(server, text)
+    fake.journal.noted(text)
+    fake.journal.noted(f"the test ends here: {text}; its threads are")
+    fake.journal.noted(f"    {text}")
+    fake.apply(0, 1, text)
     file = tmp_path / "hostile.html"
-    write(file, page(map(json.dumps, journal.lines)))
+    write(file, page(fake.lines()))
     shown = chromium.open(file)
     elements = shown.value("document.querySelectorAll('script, img').length")
     shown.value("document.getElementById('text').open = true")
@@ -378,6 +401,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
         "{ message: 0 }",
         "{ mark: 0 }",
         "{ story: 0 }",
+        "{ check: 0 }",
         "{ alarm: 0 }",
         "{ alarm: 1 }",
         "{ server: 0, time: 9000 }",
@@ -390,7 +414,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     assert shown.complaints == []
     assert len(shown.requests) == 1
     assert shown.value("document.querySelectorAll('script, img').length") == elements
-    assert shown.value("document.getElementById('verdict').textContent") == text.encode(errors="replace").decode()
+    assert shown.value("document.getElementById('verdict').textContent") == sent
 
 
 # --- the README's picture ---
@@ -416,12 +440,12 @@ def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
 
 
 def test_page_marks_where_a_history_is_not_linearizable(chromium, tmp_path):
-    journal = JournalBuilder(servers=3, test="TestKeys3A", message="history is not linearizable")
-    journal.t = 0.5
-    journal.add("end")
+    fake = PictureTrial(servers=3, test="TestKeys3A", message="history is not linearizable")
+    fake.now = 0.5
+    fake.journal.ended_trial()
     history = [Operation("Append", "7", "x 1 0 y", 1, 0.1, 0.2), Operation("Get", "7", "", 2, 0.3, 0.4)]
-    journal.lines[0]["history"] = describe(history)
-    write(tmp_path / "keys.html", page(map(json.dumps, journal.lines)))
+    fake.header["history"] = describe(history)
+    write(tmp_path / "keys.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "keys.html")
     assert "no order of the operations on key '7' continues here" in shown.value("document.body.innerText")
     assert evaluate(shown, "painter.begin < 100000 && painter.end > 400000")

@@ -1,0 +1,53 @@
+"""Tests of raft.differences and labwatch.step_log, which let a failure fit on a screen."""
+
+from __future__ import annotations
+
+from labwatch.step_log import MAX_STEPS, shorten_log
+from raft.differences import around_difference, around_index, describe_commands
+
+
+def test_log_is_shown_around_an_index() -> None:
+    log = {index: 10 * index for index in range(1, 100)}
+    assert around_index(log, 50) == "{..., 47: 470, 48: 480, 49: 490, 50: 500, 51: 510, 52: 520, 53: 530, ...}"
+    assert around_index({1: "a", 2: "b"}, 2) == "{1: 'a', 2: 'b'}"
+
+
+def test_long_commands_are_shortened() -> None:
+    assert describe_commands({0: "x" * 5000, 1: 7}) == f"{{0: '{'x' * 20}... of 5000 characters', 1: 7}}"
+
+
+def test_texts_are_shown_around_their_first_difference() -> None:
+    same = "a" * 1000
+    assert around_difference(f"{same}X{same}", same) == (f"...{'a' * 40}X{'a' * 39}...", f"...{'a' * 40}")
+    assert around_difference("ab", "ac") == ("ab", "ac")
+
+
+def log(*steps: tuple[float, str]) -> list[str]:
+    return [f"{time:8.3f} s  {step}" for time, step in steps]
+
+
+def test_short_log_is_unchanged() -> None:
+    lines = log((0, "start 0"), (0, "start 1"), *[(1, "one(7): index 1, applied by 2")] * 5, (2, "FAILED x"))
+    assert shorten_log(lines) == lines
+
+
+def test_long_log_merges_servers_and_agreements() -> None:
+    agreements = [(2 + index, f"one({index})") for index in range(50)]
+    lines = log((0, "connect 0"), (0, "connect 1"), (1, "connect 2"), *agreements, (60, "FAILED x"))
+    assert [line[12:] for line in shorten_log(lines)] == [
+        "connect 0, 1",
+        "connect 2",
+        "one(0)",
+        "(48 more agreements)",
+        "one(49)",
+        "FAILED x",
+    ]
+
+
+def test_long_log_keeps_the_steps_before_the_first_failure() -> None:
+    steps = [(time, f"{'connect' if time % 2 else 'disconnect'} {time % 5}") for time in range(170)]
+    failures = [(170, f"FAILED in the background: {n}") for n in range(30)]
+    lines = log(*steps, *failures, (171, "the test ends here: LabFailure"))
+    short = shorten_log(lines)
+    assert short[0].strip() == "(151 earlier lines; --columns and --picture show these steps)"
+    assert short[1:] == [*lines[171 - MAX_STEPS : 173], f"{' ' * 12}(27 more lines)", lines[-1]]
