@@ -121,8 +121,10 @@ def columns(
     after = []
     if last is not None and len(lines) > last:
         end = min(len(lines), focus + last // 6)
+        while end < len(lines) and lines[end][1] is lines[end - 1][1]:  # in the middle of a row
+            end += 1
         begin, rest = max(0, end - last), len(lines) - end
-        while lines[begin][0].startswith(" " * 10):  # in the middle of a row
+        while begin < end - 1 and lines[begin][0].startswith(" " * 10):  # in the middle of a row
             begin += 1
         lines = lines[begin:end]
         if begin:

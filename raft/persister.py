@@ -3,8 +3,7 @@
 All methods are atomic. The bytes are copied, so later changes of a buffer do not affect the storage. Before the first
 save, the state and the snapshot are b"". Sizes are in bytes.
 
-In part 2D use SaveStateAndSnapshot. With two separate saves, a crash between them would leave a trimmed log without the
-snapshot that replaces its beginning.
+Use Save. SaveRaftState and SaveStateAndSnapshot are the methods of the lab until 2022, and work as well.
 """
 
 from __future__ import annotations
@@ -39,6 +38,13 @@ class Persister:
             other._raftstate, other._snapshot = self._raftstate, self._snapshot
         return other
 
+    def Save(self, raftstate: Buffer, snapshot: Buffer | None) -> None:
+        """Save the state and the snapshot in one step, so that no crash can separate them.
+
+        None means an empty snapshot. Once there is a snapshot, pass it to every save, or the save removes it.
+        """
+        self.SaveStateAndSnapshot(raftstate, snapshot)
+
     def SaveRaftState(self, state: Buffer) -> None:
         """Save the state. The snapshot does not change."""
         with self._mu:
@@ -48,15 +54,11 @@ class Persister:
             self._observer(*saved)
 
     def SaveStateAndSnapshot(self, state: Buffer, snapshot: Buffer | None) -> None:
-        """Save the state and the snapshot in one step. None means an empty snapshot."""
+        """Do the same as Save."""
         with self._mu:
             saved = self._raftstate, self._snapshot = bytes(state), bytes(snapshot or b"")
         if self._observer is not None:
             self._observer(*saved)
-
-    def Save(self, raftstate: Buffer, snapshot: Buffer | None) -> None:
-        """Do the same as SaveStateAndSnapshot. Since 2023 the lab has only this method."""
-        self.SaveStateAndSnapshot(raftstate, snapshot)
 
     def ReadRaftState(self) -> bytes:
         with self._mu:
