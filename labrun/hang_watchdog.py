@@ -33,6 +33,7 @@ from labsim.hang_detector import Patience
 from labsim.spin_watchdog import in_debugger
 from labsim.thread_dump import is_library
 from raft.config import LabFailure, Trial
+from raft.thread_report import describe_hang
 from raft.threads import Stacks
 
 __tracebackhide__ = True
@@ -56,6 +57,11 @@ def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
         return file not in callers and owns(file) and not raft.config.serves_killed_raft(back)
 
     return is_call
+
+
+def hanging_call(function: str, threads: str) -> LabFailure:
+    """Return the failure for a call that has not returned, with a description of the threads that it waits for."""
+    return LabFailure(f"{function} has not returned for {PATIENCE:g} s", threads, cause="deadlock")
 
 
 class Watchdog:
@@ -106,9 +112,7 @@ class Watchdog:
                 continue
             self._hanging.add(call)
             if self._failure is None:
-                self._failure = LabFailure(
-                    f"{call.f_code.co_name} has not returned for {PATIENCE:g} s", self._where(ident), cause="deadlock"
-                )
+                self._failure = hanging_call(call.f_code.co_name, self._where(ident))
                 trial.fail_later(self._failure)
         for ident in self._calls.keys() - frames.keys():
             del self._calls[ident]
@@ -117,8 +121,7 @@ class Watchdog:
 
     def _where(self, ident: int) -> str:
         threads = [t for t in threading.enumerate() if t.ident == ident or t not in self._before]
-        stacks = Stacks(threads)
-        return next((f"{stacks.name(t)}: {stacks.where(t)}" for t in threads if t.ident == ident), "")
+        return describe_hang(ident, Stacks(threads).busy())
 
     def _interrupt(self, number: int, frame: FrameType | None) -> None:
         """Raise the failure in the main thread, if it is still inside a hanging call, or waits in the test."""

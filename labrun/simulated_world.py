@@ -5,6 +5,7 @@ The whole trial may run in one world, or each server in a world of its own (labr
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -13,8 +14,10 @@ from typing import Any
 from labrun import HARNESS
 from labrun.solution import FILE_NAMES, Solution, check_offers, find_clerk, load_error
 from labsim import SimulationError, World
-from labsim.held_locks import attribute
+from labsim.attributes import attribute
 from labsim.scheduler import Schedule, WakeUpLatency
+from labsim.thread_dump import ThreadState
+from raft.threads import Stacks
 
 __tracebackhide__ = True
 
@@ -47,6 +50,11 @@ def server_of(obj: object) -> str:
     """Name the server that an object of the solution represents ("server 2"), or return ""."""
     me = attribute(obj, "me")
     return f"server {me}" if isinstance(me, int) else ""
+
+
+def stacks_of(threads: Sequence[ThreadState]) -> Stacks:
+    """Return the stacks of simulated threads, which must not continue while the result is in use."""
+    return Stacks(threads, {thread.ident: thread.frame for thread in threads})
 
 
 def observe_encoding(world: World) -> None:

@@ -15,29 +15,41 @@ import re
 import subprocess
 import sys
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import KW_ONLY, dataclass, field, replace
 from operator import attrgetter
 from typing import Any
 
 from labrun import HOME, LAB
-from labrun.hang_watchdog import PATIENCE, calls_into
+from labrun.hang_watchdog import PATIENCE, calls_into, hanging_call
 from labrun.integrity import Snapshot, check_unchanged
 from labrun.locked_calls import LockedCalls
 from labrun.output_capture import OutputCapture
 from labrun.record import cause_of, message_of
 from labrun.refused_calls import replaced
 from labrun.rule_check import RuleCheck
-from labrun.simulated_world import STATELESS, SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of
+from labrun.simulated_world import (
+    STATELESS,
+    SWITCH,
+    WAKEUPS,
+    Watched,
+    load_solution,
+    observe_encoding,
+    server_of,
+    stacks_of,
+)
 from labrun.solution import importable
 from labrun.trial_run import TrialRun
-from labsim import Endless, Patience, SimulationError, Stuck, World
+from labsim import Endless, Patience, Stuck, World
 from labsim.race_report import group_by_line
-from labsim.scheduler import Schedule
+from labsim.scheduler import MAIN_THREAD, Schedule
+from labsim.thread_dump import ThreadState
 from labsim.trace import Event, compare
 from labwatch import RING, Journal
 from raft.config import TIME_LIMIT, Config, LabFailure
+from raft.thread_report import describe_hang, describe_thread, list_threads
+from raft.threads import ThreadFacts
 
 __tracebackhide__ = True
 
@@ -62,6 +74,7 @@ class VirtualTrial(TrialRun):
     instance: tuple[str, Mapping[str, Any]] | None = None  # if the test is a method: the object's class and attributes
 
     events: list[Event] = field(default_factory=list, init=False)
+    _threads: Sequence[ThreadFacts] = field(default=(), init=False)  # at the moment when the world failed
 
     def run(self, trace: bool = False) -> None:
         """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""
@@ -72,13 +85,14 @@ class VirtualTrial(TrialRun):
             keep=self.harness,
             stateless=STATELESS,
             limit=TIME_LIMIT,
-            patience=Patience(PATIENCE, calls_into(self.solution, self.file)),
+            patience=Patience(PATIENCE, calls_into(self.solution, self.file), all_threads=True),
             schedule=self.schedule,
             switch=SWITCH[self.schedule],
             wakeups=WAKEUPS,
             watch=Watched(self.solution, self.file, self.service) if self.race_share is not None else None,
             share=self.race_share or 0.0,
             describe=server_of,
+            report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
         )
 
@@ -109,18 +123,26 @@ class VirtualTrial(TrialRun):
                     check_unchanged(harness)
                 finally:
                     harness.restore()  # later worlds use some of the same modules
-        except Endless as e:
-            raise LabFailure("test took longer than 120 seconds", str(e)) from None
+        except Endless:
+            raise LabFailure("test took longer than 120 seconds", describe_hang(MAIN_THREAD, self._threads)) from None
         except Stuck as e:
-            self.self_deadlocks = e.self_deadlocks
-            raise LabFailure(f"{e.function} has not returned for {PATIENCE:g} s", str(e), cause="deadlock") from None
-        except SimulationError as e:
-            self.self_deadlocks = e.self_deadlocks
-            raise
+            raise hanging_call(e.function, describe_hang(e.ident, self._threads)) from None
         finally:
             self.events = world.trace or []
+            self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:
                 self.races = group_by_line(world.detector.races)
+
+    def _examine_threads(self, threads: Sequence[ThreadState], now: float) -> str:
+        """Keep and list the facts about the threads of a world that fails. The harness cannot run there any more."""
+        stacks = stacks_of(threads)
+        self._threads = stacks.busy()
+        lines = list_threads([describe_thread(thread) for thread in self._threads])
+        if self.trial is not None:
+            self.trial.threads, self.trial.self_deadlocks = self._threads, list(stacks.self_deadlocks())
+            log = ["the test ends here: LabFailure; its threads are", *lines]
+            self.trial.events += [f"{now:8.3f} s  {line}" for line in log]
+        return "\n".join(lines)
 
     def _start_journal(self, world: World, *, virtual: bool) -> Journal | None:
         """Create the journal, if it is kept or if the paper's rules need it."""

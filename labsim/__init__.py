@@ -37,7 +37,7 @@ A world can fail. `run` then raises one of these errors, and no thread of the wo
 - Deadlock: all threads wait, and no timer is set.
 - Spin: a thread has computed for seconds without calling the scheduler.
 - Endless: virtual time has passed the limit.
-- Stuck: a call of the main thread has taken more virtual time than the world's `patience` allows.
+- Stuck: a call has taken more virtual time than the world's `patience` allows.
 - Unsupported: the program has opened a socket, started a process or an event loop, or used signals. It may import the
   modules for these.
 

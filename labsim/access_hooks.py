@@ -9,18 +9,17 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
+from collections.abc import Iterable
 from functools import cache
 from random import Random
-from types import FunctionType, MethodWrapperType, WrapperDescriptorType
-from typing import TYPE_CHECKING, Any
+from types import FrameType, FunctionType, MethodWrapperType, WrapperDescriptorType
+from typing import Any, Protocol
 
-from labsim.held_locks import attribute
+from labsim.access_history import Variable
+from labsim.attributes import attribute
 from labsim.instrument import PREFIX
 from labsim.scheduler import Scheduler
-from labsim.shared_variables import CONTAINERS, Activation, Variables
-
-if TYPE_CHECKING:
-    from labsim.race_detector import Detector
+from labsim.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -31,13 +30,21 @@ _CHANGING_METHODS = {
 }  # fmt: skip
 
 
+class Recorder(Protocol):
+    """The part of labsim.race_detector.Detector that the hooks use."""
+
+    variables: SharedVariables
+
+    def record(self, variables: Iterable[Variable], is_write: bool, frame: FrameType | None = None) -> None: ...
+
+
 class AccessHooks:
     """The hooks of one world. `share` is the probability that another thread runs before an access."""
 
     Activation = Activation
     slice = slice
 
-    def __init__(self, detector: Detector, scheduler: Scheduler, random: Random, share: float) -> None:
+    def __init__(self, detector: Recorder, scheduler: Scheduler, random: Random, share: float) -> None:
         self._record = detector.record
         self._variables = detector.variables
         self._scheduler = scheduler

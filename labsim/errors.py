@@ -2,17 +2,9 @@
 
 from __future__ import annotations
 
-_Place = tuple[str, int, str]  # file, line and function
-
-SelfDeadlock = tuple[str, str, _Place, _Place]
-"""A thread that waits for a lock which it holds itself: the thread, the lock, where the thread waits, and the current
-place of the function that took the lock."""
-
 
 class SimulationError(Exception):
     """Base class of the errors below. Raised itself when a world is used wrongly, for instance after it was left."""
-
-    self_deadlocks: tuple[SelfDeadlock, ...] = ()
 
 
 class Deadlock(SimulationError):
@@ -24,9 +16,10 @@ class Endless(SimulationError):
 
 
 class Stuck(SimulationError):
-    """A call of the main thread has taken longer than the world's `patience`. `function` is the name of the callee."""
+    """A call has taken longer than the world's `patience` allows."""
 
-    function = ""
+    function = ""  # the name of the callee
+    ident = 0  # of the calling thread
 
 
 class Spin(SimulationError):
@@ -35,3 +28,6 @@ class Spin(SimulationError):
 
 class Unsupported(SimulationError):
     """The program has used something that cannot be virtual: a socket, a process, a signal or an event loop."""
+
+
+SelfDeadlock = tuple[str, str, tuple[str, int, str], tuple[str, int, str]]

@@ -11,6 +11,8 @@ from typing import NoReturn
 
 from greenlet import getcurrent, greenlet
 
+__tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
+
 MAX_IDLE = 256  # greenlets that are kept between two worlds
 
 Work = Callable[[], greenlet]

@@ -14,13 +14,20 @@ from types import FrameType
 
 
 class Patience:
-    """Watches one thread. `seconds` is the longest time that a call may take, on the clock that provides `now`."""
+    """Watches one thread. `seconds` is the longest time that a call may take, on the clock that provides `now`.
 
-    def __init__(self, seconds: float, is_call: Callable[[FrameType], bool]) -> None:
+    A world watches its main thread. With `all_threads`, it also watches others while they wait without a timeout.
+    """
+
+    def __init__(self, seconds: float, is_call: Callable[[FrameType], bool], *, all_threads: bool = False) -> None:
         self.seconds = seconds
+        self.all_threads = all_threads
         self._is_call = is_call
         self.call: FrameType | None = None  # the call that the thread was in at the last look
         self._since = 0.0
+
+    def for_another_thread(self) -> Patience:
+        return Patience(self.seconds, self._is_call)
 
     def look(self, frame: FrameType | None, now: float) -> FrameType | None:
         """Return the frame of a call that has not returned for `seconds`, or None, given a thread's innermost frame."""

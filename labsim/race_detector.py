@@ -26,7 +26,7 @@ from typing import Any
 
 from labsim.access_history import Access, Stack, ThreadState, Variable
 from labsim.access_hooks import AccessHooks
-from labsim.held_locks import attribute, lock_of
+from labsim.attributes import attribute, lock_of
 from labsim.instrument import MODULE, PREFIX
 from labsim.primitives import UNORDERED
 from labsim.race_report import Place, Race, RacingAccess, short_path

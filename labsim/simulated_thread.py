@@ -16,9 +16,6 @@ class Waitable(Protocol):
     def forget(self, thread: SimThread) -> None:
         """The thread's timer has fired: it no longer waits."""
 
-    def holder(self) -> SimThread | None:
-        """The thread that must act before the waiting ends, for reports."""
-
 
 @dataclass(eq=False, slots=True, weakref_slot=True, repr=False)
 class SimThread:

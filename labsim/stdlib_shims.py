@@ -31,6 +31,7 @@ from labsim.errors import SimulationError
 from labsim.primitives import UNORDERED, Lock, primitives_of
 from labsim.scheduler import Scheduler
 from labsim.simulated_thread import SimThread
+from labsim.thread_dump import thread_states
 from labsim.thread_exit import Ended, ends_the_run
 from labsim.time_shims import datetime_replacements, time_replacements
 
@@ -205,14 +206,7 @@ class Shims:
 
         def current_frames() -> dict[int, FrameType]:
             """Each thread's innermost frame, without those of labsim: real threads show no C code either."""
-            frames = {}
-            for number, thread in s.threads.items():
-                frame = sys._getframe(1) if thread is s.current else thread.frame
-                while frame is not None and frame.f_globals["__name__"].startswith("labsim."):
-                    frame = frame.f_back
-                if frame is not None:
-                    frames[number] = frame
-            return frames
+            return {t.ident: t.frame for t in thread_states(s.threads.values(), s.current) if t.frame is not None}
 
         return _Sys(_current_frames=current_frames)
 

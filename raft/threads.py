@@ -1,15 +1,14 @@
-"""Where threads are, and which locks they hold and wait for, in terms of the student's code.
+"""Facts about threads: where they are in the solution, and which locks they hold and wait for.
 
     stacks = Stacks(threads)
-    stacks.name(thread)      # server 2 ticker
-    stacks.where(thread)     # in Raft.Kill, raft.py:90, waiting for mu of server 2, held by server 2 ticker (in ...
+    stacks.facts(thread)     # a ThreadFacts, which raft.thread_report puts into words
 
-`Stacks` reads the threads' stacks and source when it is made. It runs no code of the solution, so it also works on one
-that is stuck.
+`Stacks` reads the threads' stacks and source, in the same way on real threads and in virtual time. It runs no code of
+the solution, so it also works on one that is stuck.
 
 A lock of Python does not know its holder. A thread does hold `self.mu` if its line lies inside `with self.mu:`, or
 follows `self.mu.acquire()` without a `release()` in between, unless it waits on a Condition made of that lock. Locks
-that are taken in other ways are not found, but an RLock knows its thread.
+that are taken in other ways are not found, but an RLock and a simulated lock know their thread.
 
 A thread without a name of its own is called by its server and its function, if its stack has an object with a number
 `me`.
@@ -18,17 +17,18 @@ A thread without a name of its own is called by its server and its function, if 
 from __future__ import annotations
 
 import functools
+import inspect
 import linecache
 import os
 import re
 import sys
 import threading
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import chain
-from types import CodeType, FrameType, TracebackType
-from typing import Any, NamedTuple
+from itertools import chain, islice
+from types import CodeType, FrameType, MemberDescriptorType, TracebackType
+from typing import Any, NamedTuple, Protocol
 
 import labgob
 import labrpc
@@ -36,7 +36,7 @@ import labrpc
 _GENERATED = "<"  # begins the file names of generated code, such as "<string>" for a dataclass's methods
 _INFRASTRUCTURE = (_GENERATED, *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)))
 _MAX_FRAMES = 100  # frames of a thread that are read, the innermost
-_DEFAULT_NAME = re.compile(r"Thread-\d+( \(.*\))?|ThreadPoolExecutor-\d+_\d+|labrpc handler")
+_DEFAULT_NAME = re.compile(r"Thread-\d+( \(.*\))?|thread \d+|ThreadPoolExecutor-\d+_\d+|labrpc handler")
 
 
 @dataclass(unsafe_hash=True)
@@ -55,20 +55,58 @@ SelfDeadlock = tuple[str, str, Place, Place]
 """A thread that waits for a lock which it holds itself: the thread, the lock, where it waits, and where it took it."""
 
 
-class Stacks:
-    """The stacks of some threads. Holders of locks are searched among these threads."""
+@dataclass(frozen=True)
+class AwaitedLock:
+    """A lock that a thread waits for."""
 
-    def __init__(self, threads: Iterable[threading.Thread]) -> None:
-        frames = sys._current_frames()
+    name: str  # such as "mu of server 2"
+    holder: int | None  # the ident of the thread that has acquired it, if that is known
+    holder_name: str  # "" if the holder is unknown or has ended
+    holder_place: Place | None  # the holder's current line, if its stack shows that it holds the lock
+    is_acquired_by_hand: bool  # whether the source calls the lock's `acquire`, so that a `release` may be missing
+
+
+@dataclass(frozen=True)
+class ThreadFacts:
+    """What a thread does at one moment."""
+
+    name: str  # such as "server 2 ticker"
+    ident: int
+    server: int | None
+    place: Place | None  # see Stacks.place
+    stack: tuple[Place, ...]  # the lines of the program, innermost first; empty if the thread is idle
+    call: str  # the function of a library or of the harness that the innermost line has called, or ""
+    holds: tuple[str, ...]  # the names of locks
+    awaits: AwaitedLock | None
+
+
+class Thread(Protocol):
+    """A threading.Thread, or the state of a simulated thread."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def ident(self) -> int | None: ...
+
+
+class Stacks:
+    """The stacks of some threads. Holders of locks are searched among these threads.
+
+    `frames` has the innermost frame of each thread, by its ident. By default, Python is asked for them.
+    """
+
+    def __init__(self, threads: Iterable[Thread], frames: Mapping[int, FrameType | None] | None = None) -> None:
+        frames = sys._current_frames() if frames is None else frames
         self._frames = {t: _frames_from(frames.get(t.ident or 0)) for t in threads}
 
-    def place(self, thread: threading.Thread) -> Place | None:
+    def place(self, thread: Thread) -> Place | None:
         """The innermost line of the program, or of the library function that the thread runs; None if it has ended."""
         frames = self._frames[thread]
         library = (f for f in reversed(frames) if _is_visible(f) and f.f_code.co_filename != threading.__file__)
         return _place(next(chain(filter(is_of_program, frames), library, frames))) if frames else None
 
-    def name(self, thread: threading.Thread) -> str:
+    def name(self, thread: Thread) -> str:
         """The thread's name; or its server and function, if Python has named the thread."""
         if not _DEFAULT_NAME.fullmatch(thread.name):
             return thread.name
@@ -78,65 +116,88 @@ class Stacks:
                 return f"{server} {frame.f_code.co_name}"
         return thread.name
 
-    def is_idle(self, thread: threading.Thread) -> bool:
+    def is_idle(self, thread: Thread) -> bool:
         """Whether the thread runs no code of the program. A thread of the network that waits for work is idle."""
         return not any(map(is_of_program, self._frames[thread]))
 
-    def where(self, thread: threading.Thread) -> str:
-        """Where the thread is and, if it waits for a lock, which lock and which thread holds it."""
-        at = self.place(thread)
-        if at is None:
-            return "at an unknown line"
-        name, lock = self._awaited_lock(thread)
-        if lock is None:
-            return str(at)
-        holder = self._holders.get(id(lock))
-        if holder is None:
-            return f"{at}, waiting for {name}, {self._describe_hidden_holder(name, lock, at.file)}"
-        if holder is thread:
-            return f"{at}, waiting for {name}, which it holds itself"
-        return f"{at}, waiting for {name}, held by {self.name(holder)} ({self.place(holder)})"
+    def where(self, thread: Thread) -> str:
+        from raft.thread_report import describe_place
 
-    def _describe_hidden_holder(self, name: str, lock: Any, file: str) -> str:
-        """Describe the holder of a lock that no stack shows. The function that took the lock may have returned."""
-        owner = re.search(r"owner=([1-9]\d*)", repr(lock)) if type(lock).__module__ == "_thread" else None
-        if owner:
-            holder = next((t for t in threading.enumerate() if t.ident == int(owner[1])), None)
-            return f"held by {self.name(holder)}" if holder else "which a thread that has ended has not released"
-        acquire = f"{name.partition(' of ')[0].rpartition('.')[2]}.acquire("
-        is_acquired = any(acquire in line for line in linecache.getlines(file))
-        return f"held by an unknown thread{': is it released after each acquire()?' if is_acquired else ''}"
+        return describe_place(self.facts(thread))
+
+    def busy(self) -> list[ThreadFacts]:
+        """The facts about all threads that are not idle."""
+        return [self.facts(thread) for thread in self._frames if not self.is_idle(thread)]
+
+    def facts(self, thread: Thread) -> ThreadFacts:
+        frames = self._frames[thread]
+        own = list(filter(is_of_program, frames))
+        inner = frames[: frames.index(own[0])] if own else []
+        return ThreadFacts(
+            self.name(thread),
+            thread.ident or 0,
+            server_at(own[0]) if own else None,
+            self.place(thread),
+            tuple(map(_place, own)),
+            inner[-1].f_code.co_qualname if inner else "",
+            tuple(name for holder, name in self._holders.values() if holder is thread),
+            self._awaited(thread),
+        )
+
+    def _awaited(self, thread: Thread) -> AwaitedLock | None:
+        found = self._lock_at_line(thread)
+        if found is None:
+            return None
+        frame, path, lock = found
+        state = repr(lock) if type(lock).__module__ == "_thread" else ""  # asking a simulated lock would take time
+        if "unlocked" in state:
+            return None
+        name = _name_of_lock(frame, path)
+        acquire = f"{path.rpartition('.')[2]}.acquire("
+        by_hand = any(acquire in line for line in linecache.getlines(frame.f_code.co_filename))
+        if id(lock) in self._holders:
+            shown, _ = self._holders[id(lock)]
+            return AwaitedLock(name, shown.ident, self.name(shown), self.place(shown), by_hand)
+        owner = re.search(r"owner=([1-9]\d*)", state)
+        ident = int(owner[1]) if owner else None
+        holder = next((t for t in chain(self._frames, threading.enumerate()) if owner and t.ident == ident), None)
+        return AwaitedLock(name, ident, self.name(holder) if holder else "", None, by_hand)
 
     def self_deadlocks(self) -> Iterator[SelfDeadlock]:
         """The threads that wait for a lock which they hold themselves."""
         for thread, frames in self._frames.items():
-            name, lock = self._awaited_lock(thread)
-            if lock is None or self._holders.get(id(lock)) is not thread or hasattr(lock, "_is_owned"):  # an RLock
+            found = self._lock_at_line(thread)
+            if found is None:
                 continue
-            at, *callers = filter(is_of_program, frames)
+            at, path, lock = found
+            is_reentrant = "RLock" in type(lock).__name__
+            if is_reentrant or self._holders.get(id(lock), (None,))[0] is not thread:
+                continue
+            callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)
             if holding is not None:
-                yield self.name(thread), name, _place(at), _place(holding)
+                yield self.name(thread), _name_of_lock(at, path), _place(at), _place(holding)
 
-    def _awaited_lock(self, thread: threading.Thread) -> tuple[str, Any]:
-        """The lock that the thread's current line takes: its name, and the lock; ("", None) if there is none."""
-        for frame in self._frames[thread]:
-            if not frame.f_code.co_filename.startswith(_INFRASTRUCTURE):
-                for path in _locks_at(frame.f_code, frame.f_lineno).taken:
-                    if (lock := _lock(frame, path)) is not None:
-                        return _name_of_lock(frame, path), lock
-                break
-        return "", None
+    def _lock_at_line(self, thread: Thread) -> tuple[FrameType, str, Any] | None:
+        """The lock that the thread's current line takes: the frame, the lock as the source writes it, and the lock."""
+        frames = (f for f in self._frames[thread] if not f.f_code.co_filename.startswith(_INFRASTRUCTURE))
+        frame = next(frames, None)
+        for path in _locks_at(frame.f_code, frame.f_lasti).taken if frame else ():
+            if frame and (lock := _lock(frame, path)) is not None:
+                return frame, path, lock
+        return None
 
     @functools.cached_property
-    def _holders(self) -> dict[int, threading.Thread]:
-        """The threads that hold locks, by the lock's id."""
+    def _holders(self) -> dict[int, tuple[Thread, str]]:
+        """For each lock that is held, by its id: the thread that holds it, and the lock's name."""
         holders = {}
         for thread, frames in self._frames.items():
             conditions = [f.f_locals.get("self") for f in frames if f.f_code.co_qualname == "Condition.wait"]
             released = [id(_without_condition(condition)) for condition in conditions]
-            for frame in frames:
-                holders.update({id(lock): thread for _, lock in _held_in(frame) if id(lock) not in released})
+            for frame in filter(is_of_program, frames):
+                for path, lock in _held_in(frame):
+                    if id(lock) not in released:
+                        holders[id(lock)] = thread, _name_of_lock(frame, path)
         return holders
 
 
@@ -150,7 +211,7 @@ def server_at(frame: FrameType | None) -> int | None:
         if "me" in code.co_varnames[: code.co_argcount] and type(number := frame.f_locals.get("me")) is int:
             return number
         for name in (*code.co_varnames[: code.co_argcount][:1], *code.co_freevars):
-            me = getattr(frame.f_locals.get(name), "__dict__", {}).get("me")
+            me = _attribute(frame.f_locals.get(name), "me")
             if type(me) is int:
                 return me
         frame = frame.f_back
@@ -207,7 +268,7 @@ def _place(frame: FrameType) -> Place:
 
 
 _PATH = r"[^\W\d][\w.]*"  # such as self.mu
-_WITH = re.compile(rf"with\s+({_PATH}(?:\s*,\s*{_PATH})*)\s*:\s*(?:#.*)?")
+_WITH = re.compile(rf"with\s+({_PATH}(?:\s*,\s*{_PATH})*)\s*:")
 _CALL = re.compile(rf"({_PATH})\.(acquire|release)\(\)\s*(?:#.*)?")
 
 
@@ -219,9 +280,10 @@ class _Locks(NamedTuple):
 
 
 @functools.lru_cache(maxsize=1024)
-def _locks_at(code: CodeType, line: int) -> _Locks:
-    """The locks at a line of a function. Indentation tells which `with` statements the line is in."""
-    *before, current = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : line] or [""]
+def _locks_at(code: CodeType, instruction: int) -> _Locks:
+    """The locks at an instruction of a function. Indentation tells which `with` statements its line is in."""
+    line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
+    *before, current = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : line or 0] or [""]
     held: list[str] = []
     released = set()
     level = _indentation(current)
@@ -235,11 +297,14 @@ def _locks_at(code: CodeType, line: int) -> _Locks:
         elif _indentation(text) < level or (call and _indentation(text) == level):
             held += [path for path in _taken_by(statement) if path not in released]
         level = min(level, _indentation(text))
-    return _Locks(_taken_by(current.strip()), held)
+    taken = _taken_by(current.strip())
+    block = _WITH.match(current, _indentation(current))
+    in_body = block and (column or 0) >= block.end()  # as in `with self.mu: self.step()`
+    return _Locks([], taken + held) if in_body else _Locks(taken, held)
 
 
 def _taken_by(statement: str) -> list[str]:
-    if block := _WITH.fullmatch(statement):
+    if block := _WITH.match(statement):
         return re.findall(_PATH, block[1])
     call = _CALL.fullmatch(statement)
     return [call[1]] if call and call[2] == "acquire" else []
@@ -251,7 +316,7 @@ def _indentation(text: str) -> int:
 
 def _held_in(frame: FrameType) -> Iterator[tuple[str, Any]]:
     """The locks that a frame holds at its line: as the source writes them, and the locks."""
-    for path in _locks_at(frame.f_code, frame.f_lineno).held:
+    for path in _locks_at(frame.f_code, frame.f_lasti).held:
         if (lock := _lock(frame, path)) is not None:
             yield path, lock
 
@@ -266,8 +331,17 @@ def _value(frame: FrameType, path: str) -> Any:
     name, *attributes = path.split(".")
     value = frame.f_locals.get(name, frame.f_globals.get(name))
     for attribute in attributes:
-        value = getattr(value, "__dict__", {}).get(attribute)
+        value = _attribute(value, attribute)
     return value
+
+
+def _attribute(owner: Any, name: str) -> Any:
+    """The value of an attribute, also of one in `__slots__`, or None. Runs no code of the program."""
+    value = inspect.getattr_static(owner, name, None)
+    try:
+        return value.__get__(owner) if type(value) is MemberDescriptorType else value
+    except (AttributeError, TypeError):
+        return None
 
 
 def _without_condition(lock: Any) -> Any:
@@ -283,5 +357,5 @@ def _name_of_lock(frame: FrameType, path: str) -> str:
 
 
 def _server(owner: Any) -> str:
-    me = getattr(owner, "__dict__", {}).get("me")
+    me = _attribute(owner, "me")
     return f"server {me}" if type(me) is int else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import itertools
 import json
@@ -539,7 +540,7 @@ def test_compare_shows_a_difference_of_nanoseconds() -> None:
 # -- deadlocks and other errors --------------------------------------------------------------------------------------
 
 
-def test_deadlock_report_lists_threads_locks_and_lines(program: Open) -> None:
+def test_deadlock_report_lists_threads_and_lines(program: Open) -> None:
     source = """
         def hold(first, second):
             with first:
@@ -561,13 +562,8 @@ def test_deadlock_report_lists_threads_locks_and_lines(program: Open) -> None:
             world.run(print, "a failed world runs nothing")
     message = str(caught.value)
     assert message.startswith("Deadlock at 1.0")
-    assert "MainThread waits in Thread.join of one" in message
-    assert re.search(
-        r"one waits in RLock.acquire of \w+ \(RLock#\d+\) while holding first \(Lock#\d+\); it is held by two "
-        r"\(\S*program.py:5 in hold\)\n",
-        message,
-    )
-    assert "getter waits in Queue.get" in message
+    assert re.search(r"  one, two\n +\S*program.py:7 in hold\n", message)
+    assert "  getter\n      (nowhere in the program)" in message
     assert "program.py:7 in hold\n        with second: pass  # never" in message
     assert "threading.py" not in message
     assert caught.traceback[-1].path.parts[-2] == "labsim"
@@ -599,118 +595,29 @@ def test_hanging_call_of_main_thread_raises_stuck(program: Open, seconds: float 
         assert world.now() < 13
 
 
+def test_call_that_nothing_can_end_raises_stuck_instead_of_deadlock(program: Open) -> None:
+    source = "def call(): threading.Event().wait()\ndef main(): call()"
+    with program(source, patience=Patience(10.0, is_call)) as (world, module), pytest.raises(Stuck):
+        world.run(module.main)
+
+
+@pytest.mark.parametrize("timeout", [None, 20])
+def test_hanging_call_of_another_thread_raises_stuck_unless_it_has_a_timeout(program: Open, timeout: Any) -> None:
+    source = """
+        def call(timeout): threading.Event().wait(timeout)
+        def main(timeout):
+            threading.Thread(target=call, args=(timeout,)).start()
+            for _ in range(30): time.sleep(1)
+    """
+    with program(source, patience=Patience(10.0, is_call, all_threads=True)) as (world, module):
+        with contextlib.suppress(Stuck):
+            world.run(module.main, timeout)
+        assert getattr(world.failure, "ident", None) == (None if timeout else 2)
+
+
 def test_many_short_calls_do_not_raise_stuck(program: Open) -> None:
     with program(IMPATIENT, patience=Patience(10.0, is_call)) as (world, module):
         world.run(module.main, 8.5, 20)
-
-
-def reported_waits(program: Open, functions: str, **options: Any) -> dict[str, str]:
-    """Return what a deadlock report says about each thread, by the name of the thread's function."""
-    source = f"""
-class Server:
-    def __init__(self, me):
-        self.me = me
-        self.mu = threading.Lock()
-        self.cond = threading.Condition()
-        self.gate = threading.Lock()
-        self.gate.acquire()
-    def with_twice(self):
-        with self.mu: self.get()
-    def acquire_twice(self):
-        self.mu.acquire()
-        try: self.get()
-        finally: self.mu.release()
-    def get(self):
-        with self.mu: pass
-    def at_the_gate(self):
-        self.gate.acquire()
-    def two_at_once(self):
-        with self.cond, self.mu:
-            time.sleep(1)
-            self.gate.acquire()
-    def after_two(self):
-        time.sleep(0.5)
-        self.get()
-    def in_a_condition(self):
-        with self.cond: self.cond.wait()
-    def own_gate(self):
-        gate = threading.Lock()
-        gate.acquire()
-        gate.acquire()
-    def forgets(self):
-        self.mu.acquire()
-    def after_forgets(self):
-        time.sleep(0.5)
-        self.get()
-def main():
-    servers = [Server(i) for i in range(9)]
-    for i, function, *_ in {functions}:
-        threading.Thread(target=getattr(servers[i], function), name=function).start()
-    threading.Event().wait()
-"""
-    with program(source, **options) as (world, module), pytest.raises(Deadlock) as caught:
-        world.run(module.main)
-    return dict(re.findall(r"^  (\S+) (.*)$", str(caught.value), re.MULTILINE))
-
-
-def describe(server: Any) -> str:
-    return f"server {server.me}" if hasattr(server, "me") else ""
-
-
-@pytest.mark.parametrize("watch", [None, lambda path: path.endswith("program.py")], ids=["plain", "race"])
-def test_deadlock_report_names_locks_and_their_holders(program: Open, watch: Any) -> None:
-    functions = """[(0, "with_twice"), (1, "acquire_twice"), (2, "at_the_gate"), (3, "two_at_once"), (3, "after_two"),
-        (4, "in_a_condition"), (5, "own_gate"), (6, "forgets"), (6, "after_forgets")]"""
-    said = {
-        name: re.sub(r"/\S*/", "", what)
-        for name, what in reported_waits(program, functions, describe=describe, watch=watch).items()
-    }
-    returned = "; it was taken by a function that has returned: does each path release it?"
-    assert said == {
-        "MainThread": "waits in Event.wait",
-        "with_twice": "waits in Lock.acquire of mu of server 0; it is held by the thread itself (program.py:12 in Server.with_twice): release it first, or use an RLock",
-        "acquire_twice": "waits in Lock.acquire of mu of server 1; it is held by the thread itself (program.py:14 in Server.acquire_twice): release it first, or use an RLock",
-        "at_the_gate": f"waits in Lock.acquire of gate of server 2{returned}",
-        "two_at_once": f"waits in Lock.acquire of gate of server 3 while holding mu of server 3 and cond of server 3{returned}",
-        "after_two": "waits in Lock.acquire of mu of server 3; it is held by two_at_once (program.py:22 in Server.two_at_once)",
-        "in_a_condition": "waits in Condition.wait",
-        "own_gate": f"waits in Lock.acquire of gate (Lock#{said['own_gate'].partition('#')[2]}",
-        "after_forgets": "waits in Lock.acquire of mu of server 6; it is held by forgets, which has ended without releasing it",
-    }
-
-
-def test_deadlock_on_own_lock_suggests_an_rlock(program: Open) -> None:
-    with program("def main():\n    lock = threading.Lock()\n    with lock, lock: pass") as (world, module):
-        with pytest.raises(Deadlock) as caught:
-            world.run(module.main)
-        assert re.search(
-            r"of lock \(Lock#\d+\); it is held by the thread itself: release it first, or use an RLock",
-            str(caught.value),
-        )
-
-
-def test_deadlock_report_runs_no_code_of_the_program(program: Open) -> None:
-    source = """
-        class Hostile:
-            __slots__ = ("lock",)
-            def __getattribute__(self, name): raise KeyboardInterrupt
-            def __eq__(self, other): raise KeyboardInterrupt
-            __hash__ = None
-        class Dict(dict):
-            def __contains__(self, name): raise KeyboardInterrupt
-            def items(self): raise KeyboardInterrupt
-        class Odd:
-            @property
-            def __dict__(self): raise KeyboardInterrupt
-        def main():
-            hostile, odd, names = Hostile(), Odd(), Dict()
-            lock = threading.Lock()
-            take = lock.acquire
-            take()
-            take()
-    """
-    with program(source) as (world, module), pytest.raises(Deadlock, match="waits in Lock.acquire of lock "):
-        world.run(module.main)
 
 
 def test_deadlock_report_groups_threads_at_the_same_line(program: Open) -> None:
@@ -722,30 +629,8 @@ def test_deadlock_report_groups_threads_at_the_same_line(program: Open) -> None:
     """
     with program(source) as (world, module), pytest.raises(Deadlock) as caught:
         world.run(module.main)
-    assert "  a, b, c, d ... (7 threads) each waits in Event.wait\n" in str(caught.value)
+    assert "  a, a, b, c, d, e, f\n" in str(caught.value)
     assert str(caught.value).count("in wait\n") == 2
-
-
-def test_deadlock_report_hides_modules_with_tracebackhide(program: Open) -> None:
-    source = """
-        __tracebackhide__ = True
-        class Network:
-            def __init__(self):
-                self.answered = threading.Lock()
-                self.answered.acquire()
-            def Call(self): self.wait()
-            def wait(self): self.answered.acquire()
-        def main(function): function(Network())
-    """
-    user = """
-mu = threading.Lock()
-def ask(network):
-    with mu: network.Call()
-"""
-    with program(source) as (world, module):
-        (folder := Path(module.__file__).parent / "user.py").write_text(HEADER + user)
-        with pytest.raises(Deadlock, match=r"MainThread waits in Network.Call while holding mu \(Lock#\d+\)\n"):
-            world.run(module.main, world.load("user", folder).ask)
 
 
 def test_deadlock_is_raised_although_the_program_swallows_it(program: Open) -> None:

@@ -105,18 +105,18 @@ def test_sim_check_reports_the_first_event_that_differs(lab: Lab, chance: str) -
 VERDICTS = {
     "deadlock": (
         "    def GetState(self):\n        with self.mu:\n            with self.mu:\n                return 0, False\n",
-        ["*LabFailure: GetState has not returned for 10 s: *", "*MainThread waits in Lock.acquire of mu of server 0; it is held by the thread itself (*raft.py:* in Raft.GetState): release it first, or use an RLock*", "*raft.py:* in Raft.GetState"],
+        ["*LabFailure: GetState has not returned for 10 s: MainThread: in Raft.GetState, *raft.py:*, waiting for mu of server 0, which it holds itself"],
     ),
     "kept lock": (
         "    def boot(self):\n        self.kept = threading.RLock()\n        super().boot()\n    def GetState(self):\n        self.kept.acquire()\n        return 0, False\n"
         "    def ticker(self):\n        while not self.killed():\n            with self.kept:\n                time.sleep(0.1)\n",
-        ["*in Raft.ticker, *raft.py:*, waiting for kept of server *, held by MainThread"],
+        ["*in Raft.ticker, *raft.py:*, waiting for kept of server *, which a function has acquired before it returned: *"],
     ),
     "spin": ("    def ticker(self):\n        while True: pass\n", ["*Spin: server * ticker has run for 3 s of processor time at */raft.py:* in Raft.ticker"]),
     "asyncio": ("    def GetState(self):\n        import asyncio\n        asyncio.run(None)\n", ["*Unsupported: asyncio.run() at */raft.py:* in *GetState", "*without --sim*"]),
     "crash": ("    def ticker(self):\n        time.sleep(1)\n        1 / 0\n", ["*ZeroDivisionError*", "*LabFailure: thread 'server * ticker' died: ZeroDivisionError: *raft.py:*"]),
     "os._exit": ("    def ticker(self):\n        os._exit(0)\n", ["*the solution called os._exit(0), which would end the whole run*"]),
-    "poll": ("    def GetState(self):\n        while not self.killed(): pass\n", ["*LabFailure: GetState has not returned for 10 s: *", "*MainThread is in *", "*raft.py:* in Raft.GetState"]),
+    "poll": ("    def GetState(self):\n        while not self.killed(): pass\n", ["*LabFailure: GetState has not returned for 10 s: MainThread: in Raft.*, *raft.py:*"]),
 }  # fmt: skip
 
 

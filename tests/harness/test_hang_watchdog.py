@@ -4,20 +4,16 @@ from __future__ import annotations
 
 import itertools
 import runpy
-import sys
 import threading
-import time
 from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
-from typing import Any
 
 import pytest
 
 from labrun import hang_watchdog, solution
 from labrun.real_time import RealTrial
 from raft.config import Config, LabFailure
-from raft.threads import Stacks, held_at
 
 SOLUTION = """
 import threading, time
@@ -137,38 +133,6 @@ def test_hanging_getstate_fails_and_names_lock_holder(run: Run) -> None:
     assert "waiting for mu of server 0, held by server 0 hold (in Raft.hold, " in facts
 
 
-class LockOwner:
-    def __init__(self, lock: Any) -> None:
-        self.mu = lock
-
-    def take(self) -> None:
-        self.mu.acquire()
-
-    def wait(self) -> None:
-        with self.mu:
-            pass
-
-
-@pytest.mark.parametrize(
-    ("make", "said"),
-    [
-        (threading.Lock, "held by an unknown thread: is it released after each acquire()?"),
-        (threading.RLock, f"held by {threading.current_thread().name}"),
-    ],
-    ids=["Lock", "RLock"],
-)
-def test_report_on_unreleased_lock_names_known_holder(make: Callable[[], Any], said: str) -> None:
-    keeps = LockOwner(make())
-    keeps.take()
-    waits = threading.Thread(target=keeps.wait)
-    waits.start()
-    while "waiting for" not in (where := Stacks([waits]).where(waits)):
-        time.sleep(0.001)
-    keeps.mu.release()
-    waits.join()
-    assert where.endswith(f", waiting for self.mu, {said}")
-
-
 def test_hanging_start_in_another_thread_fails(run: Run) -> None:
     with pytest.raises(LabFailure, match="Start has not returned for"):
         run("joins")
@@ -207,43 +171,3 @@ def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.
     monkeypatch.setattr(hang_watchdog, "in_debugger", in_debugger)
     run("waits_for_somebody_who_thinks")
     assert next(looks) > 50
-
-
-HOLDS = """
-class Server:
-    def __init__(self, lock): self.mu = self.other = lock
-    def calls(self, call):
-        call("before")
-        with self.mu:  # for the log
-            for _ in range(1):
-# a comment without indentation
-                call("with")
-            self.mu.release()
-            call("released in with")
-            self.mu.acquire()
-        call("after with")
-        self.mu.acquire()
-        try:
-            call(
-                "acquire")
-            self.mu.release()
-            call("released")
-            self.mu.acquire()
-            call("acquired again")
-        finally:
-            self.mu.release()
-        if self.mu.acquire(timeout=1): self.mu.release()
-        call("after all")
-        with self.mu:
-            (lambda: call("in a function of its own"))()
-"""
-
-
-def test_held_locks_are_derived_from_the_source(tmp_path: Path) -> None:
-    (tmp_path / "holds.py").write_text(HOLDS)
-    held: dict[str, list[str]] = {}
-    server = runpy.run_path(str(tmp_path / "holds.py"))["Server"](threading.Lock())
-    server.calls(lambda name: held.update({name: held_at(sys._getframe(1))}))
-    holding = {"with", "acquire", "acquired again", "in a function of its own"}
-    assert held == {name: ["self.mu"] if name in holding else [] for name in held}
-    assert len(held) == 9

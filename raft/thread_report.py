@@ -1,0 +1,56 @@
+"""Put the facts about threads (raft.threads) into words, for real threads, virtual time and isolated servers alike."""
+
+from __future__ import annotations
+
+import collections
+from collections.abc import Iterable, Sequence
+
+from raft.threads import AwaitedLock, ThreadFacts
+
+MAX_LINES = 50  # in a list of threads
+
+
+def describe_thread(thread: ThreadFacts) -> str:
+    """Return one line, such as "server 2 ticker: in Raft.ticker, raft.py:90, waiting for mu of server 2, held by"..."""
+    return f"{thread.name}: {describe_place(thread)}"
+
+
+def describe_place(thread: ThreadFacts) -> str:
+    """Say where a thread is, which locks it holds, and what it waits for."""
+    parts = [str(thread.place or "at an unknown line")]
+    awaits = thread.awaits
+    holds = [name for name in thread.holds if awaits is None or name != awaits.name]
+    if holds:
+        parts.append(f"holding {' and '.join(holds)}")
+    if awaits is not None:
+        parts.append(f"waiting for {awaits.name}, {_describe_holder(awaits, thread)}")
+    elif thread.call:
+        parts.append(f"inside {thread.call}")
+    return ", ".join(parts)
+
+
+def _describe_holder(lock: AwaitedLock, waiter: ThreadFacts) -> str:
+    if lock.holder_place is not None:
+        itself = lock.holder == waiter.ident
+        return "which it holds itself" if itself else f"held by {lock.holder_name} ({lock.holder_place})"
+    if lock.is_acquired_by_hand:  # real threads cannot tell the holder, and the function that it has left matters more
+        return "which a function has acquired before it returned: is it released after each acquire()?"
+    return f"held by {lock.holder_name or 'an unknown thread'}"
+
+
+def describe_hang(ident: int, threads: Iterable[ThreadFacts]) -> str:
+    """Describe the thread with this ident, then the holder of the lock that it waits for, and so on."""
+    unseen = {thread.ident: thread for thread in threads}
+    chain = []
+    thread = unseen.pop(ident, None)
+    while thread is not None:
+        chain.append(describe_thread(thread))
+        lock = thread.awaits
+        thread = unseen.pop(lock.holder or 0, None) if lock and lock.holder_place else None
+    return "\n".join(chain)
+
+
+def list_threads(lines: Sequence[str]) -> list[str]:
+    """Indent the descriptions of threads for a list, and give equal ones a single line."""
+    counts = collections.Counter(lines).most_common(MAX_LINES)
+    return [f"    {line}" + (f" ({count} of them)" if count > 1 else "") for line, count in counts]
