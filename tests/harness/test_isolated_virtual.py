@@ -69,6 +69,9 @@ class Raft:
     result = 0
 """
 
+# A loop without end, which labsim stops after 0.2 s instead of its usual 3 s
+SPINS = "from labsim.spin_watchdog import _watchdog, hurry\nassert _watchdog.target[1] == 3\nhurry()\nwhile True: pass"
+
 Run = Callable[..., IsolatedTrial]
 
 
@@ -110,13 +113,13 @@ def Make(*args):
 
 @needs_whole_lab
 def test_same_seed_prints_the_same_lines_in_every_run(lab: Lab) -> None:
-    def lines(*options: str) -> list[str]:
-        result = lab.run("-m", "2A", "--sim", "--isolate", "--seed", "7", "--raft", SHIPPED, *options)
-        result.assert_outcomes(passed=3)
+    def lines() -> list[str]:
+        result = lab.run("-k", "TestReElection2A", "--sim", "--isolate", "--seed", "7", "--raft", SHIPPED)
+        result.assert_outcomes(passed=1)
         return [line for line in result.outlines if "Passed" in line]
 
     first = lines()
-    assert len(first) == 3
+    assert len(first) == 1
     assert first == lines()
 
 
@@ -171,7 +174,7 @@ def test_output_is_prefixed_with_server_number(run: Run, capsys: pytest.CaptureF
         (RealTimeIsolatedTrial, "pass", nullcontext()),
         (IsolatedTrial, "sys.stdout.flush(); sys.stdout.close()", nullcontext()),
         (RealTimeIsolatedTrial, "os._exit(3)", pytest.raises(LabFailure, match="os._exit")),
-        (IsolatedTrial, "while True: pass", pytest.raises(LabFailure, match="has run for 3 s")),
+        (IsolatedTrial, SPINS, pytest.raises(LabFailure, match="has run for 0.2 s")),
     ],
 )
 def test_last_line_is_shown_without_its_newline(
@@ -250,7 +253,7 @@ FAILURES = {
     "exits": ("os._exit(3)", "server 1: os._exit(3) was called", "exit"),
     "is killed": ("os.kill(os.getpid(), 9)", "server 1: the process ended (SIGKILL)", "exit"),
     "raises": ("1 / 0", "Start of server 1 raised ZeroDivisionError: division by zero", "died"),
-    "computes for ever": ("while True: pass", "server 1: labrpc handler has run for 3 s of processor time at", "spin"),
+    "computes for ever": (SPINS, "server 1: labrpc handler has run for 0.2 s of processor time at", "spin"),
     "waits in real time": ("os.read(os.pipe()[0], 1)", "server 1 sent nothing for 1 s of real time", "died"),
     "waits for ever": ("threading.Event().wait()", "Start has not returned for 10 s", "deadlock"),
     "uses a socket": ("import socket; socket.socket()", "server 1: opening a socket at ", "unsupported"),

@@ -24,8 +24,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Self
 
-import distributed
-
 from labrun import HOME
 
 BROKEN = Path(__file__).parent / "broken"
@@ -54,6 +52,8 @@ class Machines:
         )
 
     def _client(self) -> Any:
+        import distributed  # not above: it takes long, and test_cluster.py imports this module
+
         while not self.file.exists():
             assert self.scheduler.poll() is None, "the scheduler has not started: see dask.txt"
             time.sleep(0.1)

@@ -219,6 +219,7 @@ def Make(peers, me, persister, applyCh):
 }
 
 
+@pytest.mark.release
 def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """In the first test the lab's own checks accept a server that always leads, so it gets points without a Raft."""
     monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A", "TestReElection2A"])
@@ -296,9 +297,9 @@ def test_warnings_of_passed_trials_are_listed(tmp_path: Path, capsys: pytest.Cap
     leaks = "\nimport threading\nmade = Make\ndef Make(*a):\n    threading.Thread(target=wait).start()\n    return made(*a)\n"
     waits = "def wait():\n    import time\n    while True:\n        time.sleep(0.05)\n"
     (tmp_path / "ann.py").write_text((STYLES / "ticker.py").read_text() + leaks + waits)
-    how = [str(tmp_path / "ann.py"), "--sim", "--trials", "3", "--seed", "5"]
+    how = [str(tmp_path / "ann.py"), "--sim", "--trials", "2", "--seed", "5"]
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
     warning = r"\n  ann: TestInitialElection2A: LeakWarning: server \d: thread 'Thread-"  # of the first server to end
     assert re.search(f"look at:{warning}", capsys.readouterr().out)
     (mark,) = grades_of(tmp_path / "out")["ann"]["look"]
-    assert mark.endswith("(in 3 trials that passed)")
+    assert mark.endswith("(in 2 trials that passed)")

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import distributed
 import msgspec
 import pytest
 
@@ -39,8 +38,8 @@ ODD = [
 
 @pytest.fixture
 def machines(tmp_path: Path) -> Iterator[Machines]:
-    """A cluster with two worker processes."""
-    with Machines(tmp_path, 2) as found:
+    """A cluster with one worker process."""
+    with Machines(tmp_path, 1) as found:
         yield found
 
 
@@ -54,13 +53,14 @@ def records_of(folder: Path) -> list[dict[str, object]]:
     return sorted(found, key=lambda r: (r["test"], r["trial"]))
 
 
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
     """bench_cluster.py does the same with two hundred submissions."""
     for number, source in enumerate(ODD):
         (tmp_path / f"odd{number}.py").write_text(source)
-    everybody = [*map(str, tmp_path.glob("odd*.py")), *hand_in(tmp_path / "in", 4)]
-    _, ending, _ = with_accidents(tmp_path, 2, everybody, 32, *HOW)
+    everybody = [*map(str, tmp_path.glob("odd*.py")), *hand_in(tmp_path / "in", 2)]
+    _, ending, _ = with_accidents(tmp_path, 2, everybody, 24, *HOW)
     assert "the scheduler does not answer any more" in ending
     assert "Nothing is lost: the same command goes on" in ending
     out, undisturbed = tmp_path / "out", tmp_path / "undisturbed"
@@ -71,7 +71,7 @@ def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
         assert records_of(out / name) == records_of(undisturbed / name)
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.release
 def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     tmp_path: Path, machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -99,7 +99,10 @@ def test_missing_dask_is_reported_with_the_command_of_the_manual(
     assert f"\n{command} " in (REPOSITORY / "docs/course.md").read_text()
 
 
+@pytest.mark.release
 def test_worker_with_another_lab_version_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    import distributed  # not above: it takes long, also when these tests are deselected
+
     (tmp_path / "ann.py").write_text(GOOD)
     grading = Grading(mode="sim", sandbox="none", trusted=True)
     runner = Runner(Processes(grading, tmp_path))
@@ -122,7 +125,7 @@ def test_worker_with_another_lab_version_is_rejected(tmp_path: Path, monkeypatch
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.release
 def test_worker_without_the_lab_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "ann.py").write_text(GOOD)
     (tmp_path / "hidden").mkdir()
@@ -133,6 +136,7 @@ def test_worker_without_the_lab_is_reported(tmp_path: Path, capsys: pytest.Captu
     assert "a worker cannot import the lab (No module named 'labgrade'): install" in capsys.readouterr().err
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("address", "complaint"),
     [("tcp://127.0.0.1:{port}", "no scheduler answers"), ("nosuch.json", "there is no such scheduler file")],

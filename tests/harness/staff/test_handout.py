@@ -15,10 +15,12 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from fork_server import run_module
 from labgrade import handout
 from labgrade.__main__ import main
 from labgrade.handout import Handout
-from labgrade.policy import GradingError
+from labgrade.handout_pages import for_handout
+from labgrade.policy import Grading, GradingError
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +53,7 @@ def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     assert "also in TestReElection2A, TestManyElections2A" in output
 
 
-@pytest.mark.timeout(400)
+@pytest.mark.release
 def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
     """Run the tests that depend on the folder's contents, and only collect the others."""
     assert "error" not in run(tree, "tests/harness", "-q", "--collect-only").splitlines()[-1]
@@ -75,6 +77,40 @@ def test_handout_pages_omit_staff_commands(tree: Path) -> None:
             assert "://" in link or (page.parent / link).exists(), f"{page.name}: {link}"
 
 
+def test_page_for_a_handout_names_the_file_that_students_edit() -> None:
+    page = """You write `myraft.py`.
+
+<!-- not in a handout -->
+Name your file with `--raft myraft.py`.
+<!-- end -->
+
+Start from the skeleton<!-- not in a handout -->: `cp raft/skeleton.py myraft.py`<!-- end -->.
+<!-- in a handout
+It is there already.
+-->
+$ pytest -m 3A --service mykv --raft myraft.py --sim
+    myraft.py:6 in Raft.GetState
+"""
+    expected = """You write `raft/raft.py`.
+
+Start from the skeleton.
+It is there already.
+$ pytest -m 3A --sim
+    raft.py:6 in Raft.GetState
+"""
+    assert for_handout(page) == expected
+
+
+def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
+    assert "Your course tells you which parts are graded." in (tree / "README.md").read_text()
+    names = ["TestReElection2A", "TestBasicAgree2B", "TestPersist12C"]
+    Handout("2B", harness=False, grading=Grading(parts="not 2D"), names=names).make(tmp_path)
+    readme = (tmp_path / "README.md").read_text()
+    assert "The tests of parts 2A to 2C are graded: see [How you are graded](#how-you-are-graded)." in readme
+    assert "This handout does not contain part 2C yet." in readme
+    assert "Each test of parts 2A to 2C has 20 trials" in readme
+
+
 def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
     project = tomllib.loads((tree / "pyproject.toml").read_text())["project"]
     ours = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
@@ -89,9 +125,7 @@ def test_handout_rejects_an_existing_folder(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").write_text("years of work")
     with pytest.raises(GradingError, match="exists already: name a new folder"):
         Handout().make(tmp_path)
-    result = subprocess.run(
-        [sys.executable, "-m", "labgrade", "handout", str(tmp_path)], cwd=REPOSITORY, capture_output=True, text=True
-    )
+    result = run_module("labgrade", "handout", tmp_path)
     assert (result.returncode, result.stdout) == (2, "")
     assert result.stderr.startswith("labgrade: ")
 

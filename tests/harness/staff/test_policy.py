@@ -10,7 +10,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from labgrade import policy
+from instant_judge import judge_at_once
+from labgrade import batch, policy
 from labgrade.__main__ import main
 from labgrade.batch import Batch
 from labgrade.graded import Graded
@@ -124,12 +125,13 @@ def test_grading_rules_are_explained_to_students() -> None:
 
 @pytest.mark.parametrize(
     ("parts", "selected"),
-    [("not 2D", "parts 2A to 2C"), ("", "parts 2A to 2D"), ("2A or 2C or 3A", "parts 2A, 2C and 3A")],
+    [("not 2D", "parts 2A to 2C"), ("", "parts 2A to 2D"), pytest.param("2A or 2C or 3A", "parts 2A, 2C and 3A", marks=pytest.mark.release)],
 )
 def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
     assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}")))) == selected
 
 
+@pytest.mark.release
 def test_blank_parts_are_refused() -> None:
     with pytest.raises(GradingError, match="-m ' ' selects no tests"):
         collect(Grading(parts=" "))
@@ -193,14 +195,16 @@ def test_share_of_points_is_computed_from_records(
 def test_real_time_trials_of_one_submission_run_in_parallel(
     tmp_path: Path, submissions: int, blocks: list[int]
 ) -> None:
-    batch = Batch([], Grading(trials=1, mode="real"), tmp_path)
-    batch.tests = ["TestX2A", "TestY2A"]
-    batch.graded = [Graded(Submission(tmp_path, str(k)), tmp_path) for k in range(submissions)]
-    assert [len(block.trials) for block in batch._blocks("trials")] == blocks
+    run = Batch([], Grading(trials=1, mode="real"), tmp_path)
+    run.tests = ["TestX2A", "TestY2A"]
+    run.graded = [Graded(Submission(tmp_path, str(k)), tmp_path) for k in range(submissions)]
+    assert [len(block.trials) for block in run._blocks("trials")] == blocks
 
 
 @needs_sandbox
-def test_late_penalty_is_applied_and_status_shows_progress(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_late_penalty_is_applied_and_status_shows_progress(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(batch, "collect", lambda grading: ["TestX2A", "TestY2A", "TestZ2A"])
     course = Course(tmp_path)
     course.hand_in("ann.py", GOOD)
     course.hand_in("bob.py", BAD)

@@ -108,10 +108,16 @@ def bubblewrap_works() -> bool:
     return shutil.which("bwrap") is not None and subprocess.run(command, stderr=subprocess.DEVNULL).returncode == 0
 
 
-class SandboxedLab:
-    """A lab, submissions and secrets in folders that all users can enter, and a sandbox."""
+@functools.cache
+def chosen_once(kind: sandbox.Kind, python: str) -> Sandbox:
+    """Return a sandbox of this kind, without probing this machine for each test. Raises SandboxError."""
+    return choose(kind, readable=[], python=python)
 
-    def __init__(self, root: Path, kind: sandbox.Kind, python: str, forks: bool = False) -> None:
+
+class SandboxedLab:
+    """A lab, submissions and secrets in folders that all users can enter, and a sandbox of the same kind as `like`."""
+
+    def __init__(self, root: Path, like: Sandbox, forks: bool = False) -> None:
         self.root = root
         self.forks = forks  # whether the code runs in a forked process
         self.lab, self.copy, self.other, self.secrets, self.records = (
@@ -136,12 +142,9 @@ class SandboxedLab:
         for folder in (self.copy, self.other, self.secrets):
             (folder / "raft.py").write_text("x = 'text'\n")
         (self.copy / "queue.py").write_text("raise SystemExit('shadowed')")
-        self.sandbox = choose(
-            kind,
-            readable=[self.lab],
-            hidden=[self.lab / "raft" / "raft.py", self.lab / "gallery", self.lab / "nothing"],
-            path=[self.lab],
-            python=python,
+        hidden = [self.lab / "raft" / "raft.py", self.lab / "gallery", self.lab / "nothing"]
+        self.sandbox = dataclasses.replace(
+            like, readable=[str(self.lab)], hidden=list(map(str, hidden)), path=[str(self.lab)]
         )
 
     def start(self, code: str, *args: object, limits: Limits = USUAL, **options: object) -> sandbox.Process:
@@ -211,7 +214,7 @@ def box(request: pytest.FixtureRequest, root: Path) -> SandboxedLab:
     needs_open_python = kind == "user" or is_variant or not can_make_namespaces()
     python = python_for_other_users() if needs_open_python else sys.executable
     try:
-        box = SandboxedLab(root, kind, python, bool(forked))
+        box = SandboxedLab(root, chosen_once(kind, python), bool(forked))
     except SandboxError as e:
         if kind == "user" or bubblewrap_works():
             raise  # bubblewrap works, so this is a bug of the lab
@@ -395,7 +398,7 @@ def test_sandbox_cannot_write_to_other_folders(confined: SandboxedLab) -> None:
 def test_folders_are_write_protected_without_landlock(root: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("only root can give users of their own")
-    box = SandboxedLab(root, "user", python_for_other_users())
+    box = SandboxedLab(root, chosen_once("user", python_for_other_users()))
     box.sandbox.landlock = False
     code = "for name in args: refused(lambda: open(name + '/evil', 'w'))"
     for line in box.run(code, box.copy, box.other, box.lab, box.records).splitlines():
@@ -731,7 +734,7 @@ def test_old_bubblewrap_without_size_option_works(root: Path, monkeypatch: pytes
         esac
     """
     imitate_bubblewrap(root, version_0_6, monkeypatch)
-    box = SandboxedLab(root, "bwrap", sys.executable)
+    box = SandboxedLab(root, choose("bwrap", readable=[]))
     assert box.run("open('raft.log', 'w'); print('written')") == "written\n"
 
 
@@ -768,7 +771,7 @@ def test_without_capabilities_landlock_separates_forked_processes(root: Path, mo
     assert "apparmor_parser" in bubblewrap.remedy_for(usual.probe())
     if "syscall: " in dataclasses.replace(usual, landlock=True).probe():
         pytest.skip("this kernel has no Landlock")
-    box = SandboxedLab(root, "auto", python, forks=True)
+    box = SandboxedLab(root, choose("auto", readable=[], python=python), forks=True)
     assert (box.sandbox.kind, box.sandbox.landlock) == ("bwrap", True)
     code = """
         open("raft.log", "w")
@@ -782,7 +785,7 @@ def test_without_capabilities_landlock_separates_forked_processes(root: Path, mo
 def test_submission_in_a_closed_folder_is_reported(root: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("only root can give users of their own")
-    box = SandboxedLab(root, "user", python_for_other_users())
+    box = SandboxedLab(root, chosen_once("user", python_for_other_users()))
     closed = root / "closed"
     (closed / "copy").mkdir(parents=True)
     closed.chmod(0o700)
@@ -791,7 +794,7 @@ def test_submission_in_a_closed_folder_is_reported(root: Path) -> None:
 
 
 def test_limits_apply_without_a_sandbox(root: Path) -> None:
-    box = SandboxedLab(root, "none", sys.executable)
+    box = SandboxedLab(root, choose("none", readable=[]))
     assert "shadowed" not in box.run("import queue; print(queue.Queue)")
     assert box.run("refused(bytearray, 400_000_000)", limits=Limits(memory=50 * MEGABYTE)) == "MemoryError\n"
     with a_pipe() as (ours, theirs):
@@ -802,7 +805,7 @@ def test_limits_apply_without_a_sandbox(root: Path) -> None:
 
 
 def test_processes_are_ended_without_a_sandbox(root: Path) -> None:
-    box = SandboxedLab(root, "none", sys.executable)
+    box = SandboxedLab(root, choose("none", readable=[]))
     assert box.end("os.abort()")[0] == -signal.SIGABRT
     with a_pipe() as (ours, theirs):
         with box.start("os.fork() or time.sleep(600)", pass_fds=[theirs.fileno()]) as process:
