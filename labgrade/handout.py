@@ -117,8 +117,9 @@ class Handout:
             shutil.copyfile(TOP / name, to / name)
         (to / "docs").mkdir()
         lab_3 = is_service_test(self.part)
-        for name in (*PAGES, *(["kvraft.md"] if lab_3 else [])):
-            page = for_handout((DOCS / name).read_text(encoding="utf-8"))
+        pages = [*PAGES, *(["kvraft.md"] if lab_3 else [])]
+        for name in pages:
+            page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages)
             (to / "docs" / name).write_text(page, encoding="utf-8")
         rows = "\n".join(f"| {part} | {ALL_PARTS[part]} | `pytest -m {part}` |" for part in parts)
         rules = in_words(self.grading, self.names) if self.grading else grading_rules

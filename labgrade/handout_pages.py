@@ -11,7 +11,9 @@ Two kinds of comments mark the passages of a page that differ:
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
+LINK = re.compile(r"\[(?P<text>[^\]]+)\]\((?P<page>[\w-]+\.md)[^)]*\)")
 REPLACEMENTS = (  # regular expressions, in the order in which they are applied
     (r"(?sm)^<!-- not in a handout -->\n.*?<!-- end -->\n+", ""),  # paragraphs
     (r"(?s)<!-- not in a handout -->.*?<!-- end -->", ""),  # a part of a sentence
@@ -22,8 +24,8 @@ REPLACEMENTS = (  # regular expressions, in the order in which they are applied
 )
 
 
-def for_handout(page: str) -> str:
-    """Return the text of a page as a handout has it."""
+def for_handout(page: str, pages: Collection[str]) -> str:
+    """Return the text of a page as a handout has it. Links to pages that are not among `pages` become plain text."""
     for pattern, replacement in REPLACEMENTS:
         page = re.sub(pattern, replacement, page)
-    return page
+    return LINK.sub(lambda link: link[0] if link["page"] in pages else link["text"], page)

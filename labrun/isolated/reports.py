@@ -10,7 +10,6 @@ from typing import Any
 
 import labgob
 from labrun.isolated import wire_protocol as wire
-from labsim.errors import SelfDeadlock
 from labsim.race_report import Race
 from labwatch.source import CallSite, Line
 from raft.config import LabFailure, LeakWarning, Trial
@@ -41,7 +40,7 @@ class Reports:
         self.observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
         self.races: list[Race] = []
         self.locked_call: CallSite | None = None  # the first that a server has reported
-        self.self_deadlocks: list[SelfDeadlock] = []
+        self.self_deadlocks: list[wire.OwnLock] = []
         self._trial = trial
         self._now = now
         self._began = 0.0

@@ -101,24 +101,13 @@ class ServerProcess:
                     case wire.Done() | wire.Mistake():
                         self._waiting.pop(frame.id).put(frame)
                     case wire.Where():
-                        self.send(self._describe_threads(frame.id))
+                        self.send(self._server.describe_threads(frame, Stacks(self._server.busy())))
                     case _:
                         self._questions.put(frame)
         except BaseException:
             traceback.print_exc()
             _exit(70)  # EX_SOFTWARE of <sysexits.h>
         _exit(0)
-
-    def _describe_threads(self, number: int) -> wire.Threads:
-        threads = self._server.busy()
-        stacks = Stacks(threads)
-        places = [shown(f"{stacks.name(t)}: {stacks.where(t)}") for t in threads if not stacks.is_idle(t)]
-        own_locks: list[Any] = [
-            (shown(thread), shown(lock), *((shown(at.file), at.line, shown(at.function)) for at in waits_and_holds))
-            for thread, lock, *waits_and_holds in stacks.self_deadlocks()
-        ]
-        text = shown("\n".join(f"  {place}" for place in places), wire.MAX_REPORT)
-        return wire.Threads(number, text, places[: wire.MAX_THREADS], own_locks[:20])
 
 
 def main(sandbox: fork_server.Forked | None = None) -> NoReturn:

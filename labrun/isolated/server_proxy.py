@@ -67,7 +67,8 @@ class Shared:
 class _Answer:
     """The answer that a thread of the harness waits for."""
 
-    def __init__(self, *expected: type) -> None:
+    def __init__(self, question: int, *expected: type) -> None:
+        self.question = question  # its id
         self.expected = expected
         self.arrived = False
         self.frame: Any = None
@@ -104,8 +105,8 @@ class Server:
         self._scheduler = shared.clock.scheduler
         self._persister: Any = None
         self._ids = itertools.count(1)
-        self._loading = _Answer(wire.Done, wire.Mistake)
-        self._asked: dict[int, _Answer] = {0: self._loading}  # questions without an answer, by id
+        self._loading = _Answer(load.id, wire.Done, wire.Mistake)
+        self._asked: dict[int, _Answer] = {load.id: self._loading}  # questions without an answer, by id
         self._kill: _Answer | None = None
         self._silent = False  # it has not answered something in time
         self._reports = 0
@@ -175,9 +176,9 @@ class Server:
                 return functools.partial(self.call, name, part=part)
         return self._value(f"reading {name}", answer.frame, wire.unbox, wire.MAX_ATTRIBUTE)
 
-    def describe_threads(self) -> wire.Threads | None:
+    def describe_threads(self, unanswered: int = -1) -> wire.Threads | None:
         """Ask where the server's threads are. The judge remembers threads that wait for a lock which they hold."""
-        answer = self._ask(wire.Where(next(self._ids)), wire.Threads)
+        answer = self._ask(wire.Where(next(self._ids), unanswered), wire.Threads)
         answer.wait(self._scheduler)
         threads: wire.Threads | None = answer.frame
         if threads is not None:
@@ -185,7 +186,7 @@ class Server:
         return threads
 
     def _ask(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle | wire.Where, *expected: type) -> _Answer:
-        answer = _Answer(*expected)
+        answer = _Answer(question.id, *expected)
         if self._connection.over:
             answer.arrived = True
         else:
@@ -198,8 +199,10 @@ class Server:
         answer.wait(self._scheduler)
         if not answer.arrived:
             self._silent = True
-            threads = self.describe_threads()
-            about = f"The threads of {self.name}:\n\n{threads.text}" if threads else ""
+            threads = self.describe_threads(answer.question)
+            about = threads.text if threads else ""
+            if not about.startswith(self.name):
+                about = f"{self.name}: {about}".removesuffix(": ")
             raise LabFailure(f"{what} has not returned for {PATIENCE} s", about, cause="deadlock")
         if answer.frame is None and self.failure is not None:
             raise self.failure

@@ -38,7 +38,8 @@ from labrun.isolated.message_schema import declare
 from labrun.isolated.wire_protocol import box, look, unbox
 from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution import Solution
-from raft.threads import describe_exception, innermost_line
+from raft.thread_report import describe_hang, describe_thread, list_threads
+from raft.threads import Stacks, describe_exception, innermost_line
 
 __tracebackhide__ = True
 
@@ -125,6 +126,7 @@ class SolutionServer:
         self._parts: list[Any] = []  # the objects with RPC handlers
         self._handlers: Any = None  # a labrpc.Server
         self._class = functools.cache(self._find_class)
+        self._answering: dict[int, int] = {}  # by the id of an open question: the ident of the thread that answers it
         self._reported: BaseException | None = None
         self._others: list[threading.Thread] = []  # do not run the solution, or were started by its import
 
@@ -140,6 +142,7 @@ class SolutionServer:
         for module in (self._import("os"), self._import(os.name)):  # os takes _exit from posix
             module._exit = functools.partial(self._exit, module._exit, os.getpid())
         sys.breakpointhook = self._breakpoint
+        self._answering[question.id] = self._threading.get_ident()
         self._raft = load(question.solution())
         if question.service is not None:
             from labrun.isolated.service_process import ServiceMaker  # here, as fewer modules start faster
@@ -177,6 +180,18 @@ class SolutionServer:
         others = [threading.current_thread(), *self._others, *self._judge.idle]
         return [thread for thread in threading.enumerate() if thread not in others]
 
+    def describe_threads(self, question: wire.Where, stacks: Stacks) -> wire.Threads:
+        """Answer where the threads are, given their stacks."""
+        busy = stacks.busy()
+        places = [shown(describe_thread(thread)) for thread in busy]
+        hanging = self._answering.get(question.unanswered, 0)
+        text = describe_hang(hanging, busy) or "\n".join(list_threads(places))
+        own_locks: list[Any] = [
+            (shown(thread), shown(lock), *((shown(at.file), at.line, shown(at.function)) for at in waits_and_holds))
+            for thread, lock, *waits_and_holds in stacks.self_deadlocks()
+        ]
+        return wire.Threads(question.id, shown(text, wire.MAX_REPORT), places[: wire.MAX_THREADS], own_locks[:20])
+
     def _end_after_kill(self, answer: wire.Frame) -> NoReturn:
         """Let the solution's threads end after Kill, report those that do not, and exit."""
         self._judge.retire()
@@ -204,6 +219,7 @@ class SolutionServer:
     def _answer(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle) -> wire.Frame:
         """Let the solution do what the judge asks for."""
         value: bytes | None
+        self._answering[question.id] = self._threading.get_ident()
         try:
             match question:
                 case wire.Handle():
@@ -234,6 +250,8 @@ class SolutionServer:
                 return wire.Mistake(question.id, shown(str(e), 5 * MAX_TEXT))
             self.handler_died(question.svc_meth, e)
             return wire.Done(question.id, None)
+        finally:
+            del self._answering[question.id]
 
     def _read_attribute(self, question: wire.Read) -> wire.Frame:
         try:

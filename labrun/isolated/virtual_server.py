@@ -31,14 +31,15 @@ from labrun.isolated import fork_server
 from labrun.isolated import wire_protocol as wire
 from labrun.isolated.solution_server import SolutionServer
 from labrun.isolated.turns import MAX_AHEAD, NEVER, Begin, Go, Idle
-from labrun.isolated.wire_protocol import MAX_REPORT, MAX_THREADS
+from labrun.isolated.wire_protocol import MAX_REPORT
 from labrun.sanitize import MAX_TEXT, shown
-from labrun.simulated_world import SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of
+from labrun.simulated_world import SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of, stacks_of
 from labrun.solution import Solution, SolutionError, importable
 from labsim import SimulationError, World
 from labsim.scheduler import Scheduler
 from labsim.simulated_thread import SimThread
-from labsim.thread_dump import ThreadReport, frames_of_program
+from labsim.thread_dump import thread_states
+from raft.threads import Stacks
 
 __tracebackhide__ = True
 
@@ -62,6 +63,7 @@ class Turns:
         self._retired_at: int | None = None  # after Kill: the judge takes no more messages
         self.before_turn_ends: Callable[[], None] = lambda: None
         self.order: Callable[[Any], None] = lambda question: None  # called at the beginning and end of each question
+        self.describe_threads: Callable[[wire.Where, Stacks], wire.Threads]  # SolutionServer's
         self._scheduler = scheduler
         self._threading = threading
         self._stream = stream
@@ -92,10 +94,7 @@ class Turns:
         return self._answers.pop(question.id)
 
     def forget(self, thread: SimThread) -> None:
-        """Do nothing: an answer has no time-out. This method and the next make this object a labsim Waitable."""
-
-    def holder(self) -> None:
-        return None
+        """Do nothing: an answer has no time-out. This method makes this object a labsim Waitable."""
 
     def send_soon(self, frame: Any) -> None:
         """Send a message to which the judge may react, and end the turn before long."""
@@ -184,7 +183,8 @@ class Turns:
             self._answers[frame.id] = frame
             self._scheduler.wake(self._waiting.pop(frame.id)[0], False)
         elif isinstance(frame, wire.Where):
-            self.send_soon(_describe_threads(frame.id, self._scheduler))
+            threads = thread_states(self._scheduler.threads.values(), self._scheduler.current)
+            self.send_soon(self.describe_threads(frame, stacks_of(threads)))
         else:
             self._questions.append(frame)
             if self.idle:
@@ -195,21 +195,6 @@ class Turns:
 def _answer_of_closed_network(question: Any) -> wire.Done:
     """A Call gets no reply, and a message on applyCh is dropped."""
     return wire.Done(question.id, b"" if isinstance(question, wire.Put) else None)
-
-
-def _describe_threads(number: int, scheduler: Scheduler) -> wire.Threads:
-    threads = scheduler.threads.values()
-    report = ThreadReport(threads, scheduler.current, server_of)
-    places = []
-    for thread in threads:
-        frames_shown = [f for f in frames_of_program(thread.frame) if not f.f_globals.get("__tracebackhide__")]
-        if frames_shown:
-            code = frames_shown[0].f_code
-            places.append(f"{thread.name}: in {code.co_qualname}, {code.co_filename}:{frames_shown[0].f_lineno}")
-    own: list[Any] = list(report.self_deadlocks())
-    return wire.Threads(
-        number, shown(str(report), MAX_REPORT), [shown(place) for place in places[:MAX_THREADS]], own[:20]
-    )
 
 
 def _files(begin: Begin, solution: Solution) -> dict[str, Any]:
@@ -288,7 +273,9 @@ def _run(world: World, stream: wire.Connection, begin: Begin) -> None:
 def _connect(world: World, stream: wire.Connection, begin: Begin) -> tuple[Turns, SolutionServer]:
     turns = Turns(world.scheduler, world.import_module("threading"), stream, begin.now)
     see_call = _find_locked_call(begin.load.me, turns.send) if begin.evidence else None
-    return turns, SolutionServer(world.import_module, turns, begin.load.me, (SimulationError,), see_call)
+    server = SolutionServer(world.import_module, turns, begin.load.me, (SimulationError,), see_call)
+    turns.describe_threads = server.describe_threads
+    return turns, server
 
 
 def _serve(world: World, turns: Turns, server: SolutionServer, begin: Begin) -> None:

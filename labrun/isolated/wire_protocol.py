@@ -62,6 +62,7 @@ Value = Annotated[bytes, msgspec.Meta(max_length=MAX_VALUE)]  # a box
 Snapshot = Annotated[bytes, msgspec.Meta(max_length=MAX_SNAPSHOT)]
 Description = Annotated[str, msgspec.Meta(max_length=MAX_REPORT)]
 Place = tuple[Text, int, Text]  # file, line and function
+OwnLock = tuple[Text, Text, Place, Place]  # a thread, a lock that it holds, where it waits for it, and where it took it
 Class = tuple[Name, Name]  # module and qualified name
 Plain = bool | int | float | Name | None
 Fields = Annotated[list[tuple[Name, Plain]], msgspec.Meta(max_length=MAX_FIELDS)]  # names and defaults (None: others)
@@ -153,9 +154,10 @@ class Handle(Frame, frozen=True):
 
 
 class Where(Frame, frozen=True):
-    """Tell where the threads are."""
+    """Tell where the threads are, above all the one that should have answered the question `unanswered`."""
 
     id: Id
+    unanswered: int = -1
 
 
 # --- what a server says -------------------------------------------------------------------------------------------
@@ -303,15 +305,12 @@ class Raised(Report, frozen=True):
 
 
 class Threads(Report, frozen=True):
-    """A report on all threads, their places, and those that wait for a lock that they hold themselves.
-
-    `own_locks`: the thread, the lock, where the thread waits, and where it has taken the lock.
-    """
+    """The thread that hangs (`text`), the places of all threads, and those that wait for a lock which they hold."""
 
     id: Id
     text: Description
     places: Annotated[list[Text], msgspec.Meta(max_length=MAX_THREADS)]
-    own_locks: Annotated[list[tuple[Text, Text, Place, Place]], msgspec.Meta(max_length=20)]
+    own_locks: Annotated[list[OwnLock], msgspec.Meta(max_length=20)]
 
 
 class Made(msgspec.Struct, frozen=True):

@@ -70,7 +70,7 @@ def test_handout_pages_omit_staff_commands(tree: Path) -> None:
     assert {page.name for page in (tree / "docs").iterdir()} == {*handout.PAGES}
     for page in (tree / "README.md", *(tree / "docs").iterdir()):
         text = page.read_text()
-        for word in ("python -m labgrade", "policy.toml"):
+        for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--"):
             assert word not in text, page
         assert not re.search(r"\$\w", text), page  # a placeholder
         for link in re.findall(r"\]\(([^)#]+)", text):
@@ -78,7 +78,7 @@ def test_handout_pages_omit_staff_commands(tree: Path) -> None:
 
 
 def test_page_for_a_handout_names_the_file_that_students_edit() -> None:
-    page = """You write `myraft.py`.
+    page = """You write `myraft.py`: see [races](races.md#top), and [lab 3](kvraft.md).
 
 <!-- not in a handout -->
 Name your file with `--raft myraft.py`.
@@ -91,14 +91,14 @@ It is there already.
 $ pytest -m 3A --service mykv --raft myraft.py --sim
     myraft.py:6 in Raft.GetState
 """
-    expected = """You write `raft/raft.py`.
+    expected = """You write `raft/raft.py`: see [races](races.md#top), and lab 3.
 
 Start from the skeleton.
 It is there already.
 $ pytest -m 3A --sim
     raft.py:6 in Raft.GetState
 """
-    assert for_handout(page) == expected
+    assert for_handout(page, ["races.md"]) == expected
 
 
 def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:

@@ -17,27 +17,50 @@ from observed_trial import BROKEN
 
 PLAIN = (BROKEN / "_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
 
+# Each server asks for votes in term 1 at once, and gets them all. None uses them, so the lab notices nothing.
+VOTES_TWICE = (
+    PLAIN.replace("self.votedFor in (-1, args.CandidateId) and ", "").replace(
+        "    rf.go(rf.applier)\n", "    rf.go(rf.applier)\n    rf.go(ask_in_vain, rf)\n"
+    )
+    + """
+def ask_in_vain(rf):
+    time.sleep(0.01)
+    with rf.mu:
+        rf.follow(1)
+    for peer in set(range(len(rf.peers))) - {rf.me}:
+        rf.peers[peer].Call("Raft.RequestVote", RequestVoteArgs(1, rf.me), RequestVoteReply())
+"""
+)
+
+ELECTION = """
+import pytest
+
+pytestmark = [getattr(pytest.mark, "2A"), pytest.mark.own]
+
+def TestElection2A(make_config):
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+"""
+
 
 @pytest.fixture(autouse=True)
-def one_test(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Grade with the test that has the most elections, in which a Raft that votes twice always breaks a rule."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestManyElections2A"])
+def one_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Grade with a single election, in the file test_election.py."""
+    (tmp_path / "test_election.py").write_text(ELECTION)
+    monkeypatch.setattr(batch, "collect", lambda grading: ["TestElection2A"])
 
 
 @pytest.fixture
 def submissions(tmp_path: Path) -> list[str]:
-    """A correct Raft, one that votes twice, which the lab does not notice, and one with an unusual field name."""
-    votes_twice = PLAIN.replace("self.votedFor in (-1, args.CandidateId) and ", "")
-    other_name = PLAIN.replace("CandidateId", "Asker")
-    assert len({PLAIN, votes_twice, other_name}) == 3
-    for name, source in (("right", PLAIN), ("twice", votes_twice), ("names", other_name)):
+    """A correct Raft, one that votes twice, and one with an unusual field name."""
+    for name, source in (("right", PLAIN), ("twice", VOTES_TWICE), ("names", PLAIN.replace("CandidateId", "Asker"))):
         (tmp_path / f"{name}.py").write_text(source)
     return [str(tmp_path / f"{name}.py") for name in ("right", "twice", "names")]
 
 
 def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
     command = ["grade", *submissions, "--out", str(out), "--sim", "--trials", "2", "--seed", "1", "--confirm", "0"]
-    assert main([*command, "--sandbox", "none", *how]) == 0
+    assert main([*command, "--with", f"{out.parent}/test_election.py", "--sandbox", "none", *how]) == 0
     whole = json.loads((out / "grades.json").read_text())
     return {submission["name"]: submission for submission in whole["submissions"]}
 
@@ -50,7 +73,9 @@ def test_broken_rules_cost_no_points_by_default(
     assert grades["right"]["look"] == []
     assert "voted for" in grades["twice"]["look"][0]
     assert "RequestVote, rule 2)" in grades["twice"]["look"][0]
-    assert any("no field like CandidateId in RequestVoteArgs" in what for what in grades["names"]["tests"][0]["unchecked"])
+    assert any(
+        "no field like CandidateId in RequestVoteArgs" in what for what in grades["names"]["tests"][0]["unchecked"]
+    )
     assert [sum(t["broken"] for t in grades[name]["tests"]) > 0 for name in grades] == [False, False, True]
     lines = capsys.readouterr().out.splitlines()
     begin = next(number for number, line in enumerate(lines) if line.startswith("submission"))
@@ -71,6 +96,7 @@ def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[st
     assert "paper" not in (tmp_path / "off/grades.csv").read_text("utf-8-sig").splitlines()[0]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("how", "result"),
     [
@@ -82,10 +108,11 @@ def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[st
 def test_github_workflow_treats_broken_rules_as_the_policy_says(
     submissions: list[str], tmp_path: Path, how: str, result: str
 ) -> None:
-    (tmp_path / "policy.toml").write_text(f'[tool.labgrade]\nmode = "sim"\nseed = 1\nwarning_cost = 0.4\n{how}\n')
+    policy = f'mode = "sim"\nseed = 1\nwarning_cost = 0.4\nparts = "own"\ntests = ["test_election.py"]\n{how}'
+    (tmp_path / "policy.toml").write_text(f"[tool.labgrade]\n{policy}\n")
     assert main(["classroom", f"{tmp_path}/tree", "--policy", f"{tmp_path}/policy.toml"]) == 0
     (tmp_path / "tree/raft/raft.py").write_text(Path(submissions[1]).read_text())
     script = [sys.executable, ".github/grade.py"]
     environment = {**os.environ, "PYTHONPATH": f"{tmp_path}/tree"}
     said = subprocess.run(script, cwd=tmp_path / "tree", env=environment, capture_output=True, text=True).stdout
-    assert f"TestManyElections2A: {result}" in said
+    assert f"TestElection2A: {result}" in said

@@ -125,7 +125,11 @@ def test_grading_rules_are_explained_to_students() -> None:
 
 @pytest.mark.parametrize(
     ("parts", "selected"),
-    [("not 2D", "parts 2A to 2C"), ("", "parts 2A to 2D"), pytest.param("2A or 2C or 3A", "parts 2A, 2C and 3A", marks=pytest.mark.release)],
+    [
+        ("not 2D", "parts 2A to 2C"),
+        ("", "parts 2A to 2D"),
+        pytest.param("2A or 2C or 3A", "parts 2A, 2C and 3A", marks=pytest.mark.release),
+    ],
 )
 def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
     assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}")))) == selected
@@ -202,7 +206,9 @@ def test_real_time_trials_of_one_submission_run_in_parallel(
 
 
 @needs_sandbox
-def test_late_penalty_is_applied_and_status_shows_progress(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_late_penalty_is_applied_and_status_shows_progress(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     judge_at_once(monkeypatch)
     monkeypatch.setattr(batch, "collect", lambda grading: ["TestX2A", "TestY2A", "TestZ2A"])
     course = Course(tmp_path)
