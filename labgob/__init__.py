@@ -23,7 +23,8 @@ What callers may rely on:
   encoded on its own.
 - Fields may be `bool`, `int`, `float`, `str`, `bytes`, `list`, `dict`, `set` and `tuple` (with or without element
   types), `Optional`, `Enum` and other dataclasses. Log entries and arguments may also be a `NamedTuple`, a `TypedDict`,
-  a class of attrs or a `msgspec.Struct`. Replies must be dataclasses, and only their classes may have an `InitVar`.
+  a class of attrs or a `msgspec.Struct`. Replies must be dataclasses, and only their classes may have an `InitVar`. A
+  field typed `int` holds at most 64 bits.
 - A value in a field typed `Any` arrives equal and with its type: None, bool, int of any size, float, str, bytes, list,
   tuple, dict, set, and dataclasses that were passed to `Register`. So does a list, dict or tuple that is encoded on its
   own, such as a log of tuples, if it is decoded as `list`, `dict`, `tuple` or `Any`.
@@ -151,7 +152,11 @@ class LabDecoder:
             raise LabgobError(f"labgob: no more data where {name_of(target)} was to be decoded")
         if dataclasses.is_dataclass(target) and not isinstance(target, type):
             return fill(data, target)
-        return decode(data, target)
+        value = decode(data, target)
+        if type(value) in (list, tuple, dict) and dataclass_in(target) is None:
+            for cls in list(_registered.values()):
+                _allow_use_as_dict(cls)
+        return value
 
 
 def Register(T: type) -> None:
@@ -187,7 +192,9 @@ def encode(value: Any) -> bytes:
         path, part, annotation = _find_unencodable(value, "$", None)
         remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"
         problem = f"holds {name_of(type(part))}, which no message can carry{remedy} ({e})"
-        if annotation is list:
+        if isinstance(e, OverflowError):
+            problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
+        elif annotation is list:
             problem = f"contains {name_of(type(part))}: write `list[{type(part).__name__}]`, not `list`"
         raise LabgobError(f"labgob: cannot encode {name_of(type(value))}: {path} {problem}") from None
     if on_encode is not None:
@@ -574,7 +581,7 @@ def _pack_alone(value: Any) -> Any:
         return _struct(kind).pack(value)
     if kind is list:
         return [_pack_alone(v) for v in value]
-    if kind is dict and all(type(k) in _PLAIN or type(k) is int for k in value):
+    if kind is dict and all(map(_is_plain, value)):
         return {k: _pack_alone(v) for k, v in value.items()}
     try:
         return _pack_any(value)
@@ -594,8 +601,8 @@ def _pack_any(value: Any) -> Any:
     if kind is list:
         return [_pack_any(v) for v in value]
     if kind is dict:
-        if all(type(k) in _PLAIN or type(k) is int for k in value):
-            return {_pack_any(k): _pack_any(v) for k, v in value.items()}
+        if all(map(_is_plain, value)):
+            return {k: _pack_any(v) for k, v in value.items()}
         return _ext(_DICT, [[_pack_any(k), _pack_any(v)] for k, v in value.items()])
     if kind is tuple:
         return _ext(_TUPLE, [_pack_any(v) for v in value])
@@ -607,6 +614,11 @@ def _pack_any(value: Any) -> Any:
                 return _ext(_STRUCT, [name, _struct(kind).pack(value)])
         raise TypeError(f"a dataclass in a field typed Any must be registered: labgob.Register({kind.__name__})")
     raise TypeError(f"objects of type {kind.__name__} are not supported")
+
+
+def _is_plain(value: Any) -> bool:
+    """Return whether msgpack has a type for the value."""
+    return type(value) in _PLAIN or (type(value) is int and -(1 << 63) <= value < 1 << 64)
 
 
 def _ext(code: int, value: Any) -> Ext:
@@ -695,7 +707,24 @@ def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
     return path, value, None
 
 
-# --- names of earlier releases -------------------------------------------------------------------------------------
+# --- earlier releases ----------------------------------------------------------------------------------------------
+
+
+def _allow_use_as_dict(cls: type) -> None:
+    """Let `LogEntry(**e)`, `e["Term"]` and `e.get("Term")` work for the instances `e` of a registered dataclass.
+
+    `Decode(list)` returns such instances. In earlier releases it returned dicts, which solutions convert in these ways.
+    """
+    names = [field.name for field in dataclasses.fields(cls)]
+    methods = {
+        "keys": lambda self: _struct(type(self)).public,
+        "get": lambda self, name, default=None: getattr(self, name) if name in names else default,
+        "__getitem__": lambda self, name: getattr(self, name),
+    }
+    for name, method in methods.items():
+        if name not in names and not hasattr(cls, name):
+            setattr(cls, name, method)
+
 
 plain = decode_plain
 plain_but = plain_decoder

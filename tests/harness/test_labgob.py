@@ -739,3 +739,39 @@ def test_decoding_corrupt_bytes_raises_only_labgob_error() -> None:
                 labgob.decode(bytes(data[: rng.randint(0, len(data))]), T)
             except labgob.LabgobError:
                 pass
+
+
+@pytest.mark.parametrize("key", [1 << 64, -(1 << 63) - 1, (1 << 64) - 1])
+def test_dict_keys_of_any_size_arrive(key: int) -> None:
+    @dataclass
+    class Loose:
+        Done: Any = None
+
+    assert labgob.decode(labgob.encode(Loose({key: 1})), Loose) == Loose({key: 1})
+    for T in (dict, dict[int, int], Any):
+        assert labgob.decode(labgob.encode({key: 1}), T) == {key: 1}
+
+
+def test_error_for_a_big_int_in_a_typed_field_states_the_limit() -> None:
+    @dataclass
+    class Typed:
+        Client: int = 0
+        Done: dict[int, int] = field(default_factory=dict)
+
+    for value, path in ((Typed(1 << 64), "Client"), (Typed(Done={1 << 64: 1}), "Done")):
+        with pytest.raises(labgob.LabgobError, match=rf"\$.{path} holds an int of more than 64 bits: use a smaller"):
+            labgob.encode(value)
+
+
+def test_registered_entries_of_a_plain_list_work_as_instances_and_as_dicts() -> None:
+    @dataclass(frozen=True, slots=True)
+    class Saved:
+        Term: int
+        Command: Any = None
+
+    labgob.Register(Saved)
+    w = io.BytesIO()
+    labgob.NewEncoder(w).Encode([Saved(0), Saved(2, "x")])
+    log = labgob.NewDecoder(io.BytesIO(w.getvalue())).Decode(list)
+    assert log == [Saved(0), Saved(2, "x")]
+    assert [Saved(**e) for e in log] == [Saved(e.get("Term", 0), e["Command"]) for e in log] == log
