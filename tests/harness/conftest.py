@@ -97,8 +97,9 @@ def lab(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return Lab(pytester)
 
 
-def pytest_collection_finish() -> None:
-    """Exclude what pytest has collected from garbage collection, which each world starts when it ends."""
+@pytest.fixture(autouse=True, scope="module")
+def _frozen_objects() -> None:
+    """Exclude what pytest and earlier files have left from garbage collection, which many tests start."""
     gc.collect()
     gc.freeze()
 

@@ -59,15 +59,15 @@ def test_solution_that_changes_the_harness_fails(lab: Lab, change: str, how: tup
     result.stdout.fnmatch_lines([f"*LabFailure: the solution changed {name}*"])
 
 
-def test_changed_harness_is_restored_for_next_trial(lab: Lab) -> None:
-    """With real threads all trials of a process share one harness."""
-    lab.solution(CHANGES["a method"][0].replace("raft.config.C", "if True: raft.config.C") + DO_NOTHING)
-    lab.solution(
-        "from raft.config import Config\nassert Config.checkOneLeader.__name__ == 'checkOneLeader'\n", "look.py"
-    )
-    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--trials", "2")
+@pytest.mark.parametrize("how", [("--sim",), ()], ids=["virtual", "real"])
+@pytest.mark.parametrize("change", ["a method", "a method's code"])
+def test_changed_harness_is_restored_for_next_trial(lab: Lab, change: str, how: tuple[str, ...]) -> None:
+    """All trials of a process share one harness."""
+    is_unchanged = "import raft.config\nassert raft.config.Config.checkOneLeader.__code__.co_name == 'checkOneLeader'\n"
+    lab.solution(is_unchanged + CHANGES[change][0] + DO_NOTHING)
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--trials", "2", *how)
     result.assert_outcomes(failed=2)
-    assert result.stdout.str().count("2 of 2 trials") == 1
+    result.stdout.fnmatch_lines(["*the solution changed raft.config.Config.checkOneLeader*", "*2 of 2 trials*"])
 
 
 def test_harness_does_not_belong_to_the_solution_beside_it() -> None:

@@ -12,7 +12,9 @@ import pytest
 from conftest import QUICK_TEST, Lab
 
 ONE_TEST = ("-m", "2A", "-k", "TestInitialElection2A")
-XDIST = pytest.mark.parametrize("xdist", [[], ["-n", "1"]], ids=["here", "in a worker"])
+XDIST = pytest.mark.parametrize(
+    "xdist", [[], pytest.param(["-n", "1"], marks=pytest.mark.release)], ids=["here", "in a worker"]
+)
 
 
 def fails(lab: Lab, *lines: str, args: list[str] | None = None) -> str:
@@ -25,7 +27,7 @@ def fails(lab: Lab, *lines: str, args: list[str] | None = None) -> str:
 
 
 def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
-    result = lab.run("-m", "2A", "--raft", "raft.skeleton", "-n", "3")
+    result = lab.run("-m", "2A", "--raft", "raft.skeleton", "-n", "1", "--sim")
     result.assert_outcomes(failed=3)
     result.stdout.fnmatch_lines(
         [
@@ -34,7 +36,7 @@ def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
             ">*cfg.checkOneLeader()",
             "E*LabFailure: expected one leader, got none: connected servers said (term, leader) {0: (0, False), *} at * s",
             "*tests/test_2a.py:*: LabFailure",
-            "pytest -m 2A -k Test*2A --raft raft.skeleton --seed *",
+            "pytest -m 2A -k Test*2A --raft raft.skeleton --sim --seed *",
         ]
     )
     assert "config.py:" not in result.stdout.str()  # the harness's own frames are hidden
@@ -120,7 +122,7 @@ def test_make_that_returns_no_raft_is_reported(lab: Lab, returned: str, message:
 
 def test_blocking_make_is_ended_by_timeout(lab: Lab) -> None:
     lab.solution("import threading\ndef Make(*args):\n    threading.Event().wait()\n")
-    fails(lab, "E *Failed: Timeout (>2.0s) from pytest-timeout.", args=["--timeout", "2"])
+    fails(lab, "E *Failed: Timeout (>1.0s) from pytest-timeout.", args=["--timeout", "1"])
 
 
 def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
@@ -217,7 +219,7 @@ def test_getstate_that_calls_exit_fails_the_test(lab: Lab, xdist: list[str]) -> 
 
 @XDIST
 def test_excessive_output_is_shortened(lab: Lab, xdist: list[str]) -> None:
-    lab.variant("    def ticker(self):\n        for i in range(100_000):\n            print(i, 'x' * 50)\n")
+    lab.variant("    def ticker(self):\n        for i in range(10_000):\n            print(i, 'x' * 50)\n")
     output = fails(lab, "expected one leader, got none", "... * characters left out ...", args=xdist)
     assert len(output) < 100_000
 

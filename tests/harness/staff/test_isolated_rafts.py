@@ -1,9 +1,8 @@
-"""Tests that correct Rafts pass with --isolate, in the shortest test of each part."""
+"""Tests of --isolate with whole Rafts. test_correct_solutions runs the other correct ones."""
 
 from __future__ import annotations
 
 import os
-import random
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,7 +15,6 @@ from labrun.isolated.run import IsolatedTrial
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
 
-STYLES = sorted((REPOSITORY / "tests/harness/staff/styles").glob("*.py"))
 TESTS = ["TestInitialElection2A", "TestBasicAgree2B", "TestPersist32C", "TestSnapshotInit2D"]
 
 
@@ -26,18 +24,7 @@ def fork_server() -> Iterator[None]:
     isolated_run.close()
 
 
-@pytest.mark.parametrize("test", TESTS)
-@pytest.mark.parametrize("raft", STYLES, ids=lambda path: path.stem)
-def test_correct_raft_passes_with_isolated_servers(raft: Path, test: str) -> None:
-    lines: list[str] = []
-    file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    seed = random.randrange(2**32)
-    print("seed", seed)  # pytest shows it if the test fails
-    IsolatedTrial(solution.find(raft, Path()), file, test, seed, lines.append).run_and_check(repeatable=False)
-    assert lines[-1].startswith("  ... Passed --")
-
-
-@pytest.mark.parametrize("clock", ["virtual", "real"])
+@pytest.mark.parametrize("clock", ["virtual", pytest.param("real", marks=pytest.mark.release)])
 def test_correct_raft_passes_with_isolate_option(lab: Lab, clock: str) -> None:
     options = ["--isolate", "--raft", REPOSITORY / "raft/raft.py", *(["--sim"] if clock == "virtual" else [])]
     result = lab.run("-m", "2A or 2B or 2C or 2D", "-k", " or ".join(TESTS), *options)

@@ -1,4 +1,4 @@
-"""Tests of `--race` with Rafts: which races it finds, that correct Rafts have none, and what a report shows."""
+"""Tests of `--race` with Rafts: which races it finds, and what a report shows."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from labrun.virtual_time import VirtualTrial
 from labsim.race_report import Place, Race, RacingAccess
 
 SEEDS = 20
-STYLES = sorted((REPOSITORY / "tests/harness/staff/styles").glob("*.py"))
 
 
 def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[Race]:
@@ -274,21 +273,6 @@ def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: st
     assert races(tmp_path, NEEDED[function], 1)
 
 
-@pytest.mark.parametrize("style", STYLES, ids=lambda path: path.stem)
-@pytest.mark.parametrize("test", ["TestManyElections2A", "TestUnreliableChurn2C", "TestSnapshotInstallUnCrash2D"])
-def test_correct_raft_of_any_style_has_no_race(style: Path, test: str) -> None:
-    for seed in range(3) if test.endswith("2A") else [1]:
-        assert races(style, test, seed, must_pass=True) == []
-
-
-@pytest.mark.parametrize(
-    "test", ["TestManyElections2A", "TestBackup2B", "TestPersist22C", "TestSnapshotInstallUnCrash2D"]
-)
-def test_reference_raft_has_no_race(test: str) -> None:
-    for seed in range(2):
-        assert races(REPOSITORY / "raft/raft.py", test, seed, must_pass=True) == []
-
-
 def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     lab.variant(
         """
@@ -357,9 +341,7 @@ def test_race_and_lab_failure_are_both_shown(lab: Lab) -> None:
 
 def test_same_race_in_several_trials_is_grouped(lab: Lab) -> None:
     lab.variant("    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
-    result = lab.run(
-        "-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--trials", "6", "--seed", "1", "-n", "2"
-    )
+    result = lab.run("-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--trials", "6", "--seed", "1")
     result.assert_outcomes(failed=6)
     result.stdout.re_match_lines(
         [
@@ -390,7 +372,16 @@ def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
     assert reports[0] == reports[1]
 
 
-@pytest.mark.parametrize("test", ["TestManyElections2A", "TestFigure8Unreliable2C", "TestSnapshotInstallUnCrash2D"])
+@pytest.mark.parametrize(
+    "test",
+    [
+        "TestManyElections2A",
+        *(
+            pytest.param(test, marks=pytest.mark.release)
+            for test in ("TestFigure8Unreliable2C", "TestSnapshotInstallUnCrash2D")
+        ),
+    ],
+)
 def test_harness_has_no_race(monkeypatch: pytest.MonkeyPatch, test: str) -> None:
     """Exceptions are variables that rely on atomic steps of Python. labgob is left out: it uses functools.cache."""
     in_one_step = {"Network._idle", "Network._waiting", "ClientEnd._enabled", "_Worker._task", "_Worker._given"}

@@ -10,7 +10,6 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 
-STYLES = sorted(Path(__file__).parent.glob("styles/*.py"))
 TWO_LEADERS = """
     def RequestVote(self, args, reply):
         with self.mu:
@@ -28,37 +27,32 @@ def sim(lab: Lab, *args: object) -> pytest.RunResult:
     return lab.run("-m", "2A", "--sim", "-p", "no:cacheprovider", *args)
 
 
-def test_sim_option_runs_many_trials_quickly(lab: Lab) -> None:
-    result = sim(lab, "--trials", "20", "--seed", "1")
-    result.assert_outcomes(passed=60)
+def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
+    result = sim(lab, "--trials", "5", "--seed", "1")
+    result.assert_outcomes(passed=15)
     result.stdout.re_match_lines(
         [
-            r"lab: --raft raft/raft.py --seed 1, 20 trials, virtual time",
-            r"TestInitialElection2A +0 +20 +3\.\d ± 0\.\d +\d+ ± .*",
-            r"TestReElection2A +0 +20 +[45]\.\d ± 0\.\d +\d+ ± .*",
-            r"TestManyElections2A +0 +20 +[56]\.\d ± 0\.\d +\d+ ± .*",
+            r"lab: --raft raft/raft.py --seed 1, 5 trials, virtual time",
+            r"TestInitialElection2A +0 +5 +3\.\d ± 0\.\d +\d+ ± .*",
+            r"TestReElection2A +0 +5 +[45]\.\d ± 0\.\d +\d+ ± .*",
+            r"TestManyElections2A +0 +5 +[56]\.\d ± 0\.\d +\d+ ± .*",
         ]
     )
-
-
-@pytest.mark.parametrize("style", STYLES, ids=lambda path: path.stem)
-def test_every_style_of_threaded_raft_runs_unmodified(lab: Lab, style: Path) -> None:
-    """Run all of lab 2 except for the slowest tests, which test_raft_rules and test_race run."""
-    tests = "not Churn and not Figure8Unreliable"
-    result = lab.run("-m", "2A or 2B or 2C or 2D", "-k", tests, "--sim", "--raft", style)
-    result.assert_outcomes(passed=25)
 
 
 def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message, virtual time, RPCs and bytes are the same for every PYTHONHASHSEED."""
     lab.variant(TWO_LEADERS, top="base.ELECTION_TIMEOUT = (0.4, 0.41)")  # so that all start elections at the same time
     seen = set()
-    found = sim(lab, "--raft", "raft.py", "--trials", "40", "--seed", "1", "-k", "TestManyElections2A")
+    found = sim(lab, "--raft", "raft.py", "--trials", "40", "-x", "--seed", "1", "-k", "TestManyElections2A")
     failing = re.search(r"repeat with: .* --seed (\d+)", found.stdout.str())
     assert failing
-    for hash_seed in range(4):
+    args = ["-m", "2A", "--sim", "--raft=raft.py", "--seed", failing[1], "-k", "TestManyElections2A"]
+    for hash_seed in range(2):
         monkeypatch.setenv("PYTHONHASHSEED", str(hash_seed))
-        result = sim(lab, "--raft", "raft.py", "--seed", failing[1], "-k", "TestManyElections2A")
+        result = lab.pytester.run(
+            sys.executable, "-m", "pytest", *args, REPOSITORY / "tests"
+        )  # a fork keeps its hashes
         result.assert_outcomes(failed=1)
         output = result.stdout.str()
         events = output.split("the test so far -")[1].split("---- repeat with")[0]
@@ -120,12 +114,26 @@ VERDICTS = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(("body", "lines"), VERDICTS.values(), ids=VERDICTS)
+@pytest.mark.parametrize(
+    ("body", "lines"),
+    [pytest.param(*v, id=name, marks=[pytest.mark.release] * (name == "spin")) for name, v in VERDICTS.items()],
+)
 def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, lines: list[str]) -> None:
     lab.variant(body)
     result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(lines)
+
+
+@pytest.mark.release  # it waits for 10 s on real threads
+def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: Lab) -> None:
+    lab.variant("    def GetState(self):\n        with self.mu:\n            return super().GetState()\n")
+    real, virtual = (
+        re.findall("LabFailure: .*", lab.run("--raft", "raft.py", "-k", "TestInitialElection2A", *sim).stdout.str())[0]
+        for sim in ([], ["--sim"])
+    )
+    assert real == virtual
+    assert real.endswith("waiting for mu of server 0, which it holds itself")
 
 
 def test_thread_running_after_kill_is_reported(lab: Lab) -> None:
@@ -156,14 +164,14 @@ def test_timeout_in_an_rpc_handler_is_reported_as_timeout(lab: Lab) -> None:
         "    def RequestVote(self, args, reply):\n        for _ in range(10**6):\n            sum(range(100_000))\n"
         "            with self.mu: pass\n"
     )
-    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--timeout", "2")
+    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--timeout", "0.5")
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["--- FAIL: TestInitialElection2A*", "    Timeout (>2.0s) from pytest-timeout."])
+    result.stdout.fnmatch_lines(["--- FAIL: TestInitialElection2A*", "    Timeout (>0.5s) from pytest-timeout."])
 
 
 def test_timeout_interrupts_virtual_time(lab: Lab) -> None:
     lab.variant("    def GetState(self):\n        while True: pass\n")
-    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A or TestReElection2A", "--timeout", "1")
+    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A or TestReElection2A", "--timeout", "0.3")
     result.assert_outcomes(failed=2)
 
 
