@@ -28,6 +28,3 @@ class Spin(SimulationError):
 
 class Unsupported(SimulationError):
     """The program has used something that cannot be virtual: a socket, a process, a signal or an event loop."""
-
-
-SelfDeadlock = tuple[str, str, tuple[str, int, str], tuple[str, int, str]]

@@ -110,14 +110,3 @@ def _place(frame: FrameType) -> tuple[str, str]:
     code, line = frame.f_code, frame.f_lineno
     source = linecache.getline(code.co_filename, line, frame.f_globals).strip()
     return f"{code.co_filename}:{line} in {code.co_qualname}", source
-
-
-class ThreadReport:
-    def __init__(self, threads: Iterable[SimThread], current: SimThread, describe: object) -> None:
-        self._text = dump_stacks(thread_states(threads, current))
-
-    def __str__(self) -> str:
-        return self._text
-
-    def self_deadlocks(self) -> list[object]:
-        return []
