@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import importlib
 import io
-import os
 import re
 import shlex
-import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -16,6 +14,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY
+from fork_server import run_module
 from labgrade import policy
 from labgrade.__main__ import _parser
 from labgrade.gallery import bugs
@@ -65,20 +64,13 @@ def examples() -> list[Any]:
 
 
 @pytest.mark.parametrize(("page", "command", "output"), examples())
-def test_console_example_prints_the_documented_output(page: str, command: str, output: str, tmp_path: Path) -> None:
+def test_console_example_prints_the_documented_output(
+    page: str, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "skeleton.py").write_text((REPOSITORY / "raft/skeleton.py").read_text())
     (tmp_path / "myraft.py").write_text(RACY if page == "races.md" else HALF)
-    words = shlex.split(command.removeprefix("$ "))
-    program = {"pytest": ["-m", "pytest"], "python": []}[words[0]]
-    run = subprocess.run(
-        [sys.executable, *program, *words[1:]],
-        cwd=tmp_path,
-        env={**os.environ, "COLUMNS": "80"},
-        capture_output=True,
-        text=True,
-        timeout=100,
-        check=False,
-    )
+    monkeypatch.setenv("COLUMNS", "80")
+    run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
     printed = run.stdout + run.stderr
     rest = without_line_numbers(printed)
     for part in filter(None, map(str.strip, re.split(r"\.\.\.$", without_line_numbers(output), flags=re.MULTILINE))):
@@ -157,7 +149,7 @@ def test_documented_numbers_match_the_code() -> None:
     assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
     tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[23]?.py"))]
     assert f"{sum(map(len, tests[:4]))} fixed tests" in FLAT
-    assert re.findall(r"^\| [23][A-D] \|[^|]*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
+    assert re.findall(r"^\| [23][A-D] \|.*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
         str(len(t)) for t in tests
     ]
 
