@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from labrun import TESTS
+from labrun import TESTS, package_names
 from labrun.options import get_option
+from labrun.service import uses_service
 from labrun.settings import ALL_PARTS, FIXTURE, PARTS, SERVICE_PARTS
 
 if TYPE_CHECKING:
@@ -46,13 +48,27 @@ def is_unselected_lab_3(file: Path, config: pytest.Config) -> bool:
     """Whether a file has the tests of lab 3, but neither an option nor a path selects them (see is_lab_3_wanted)."""
     if file.name not in ("test_3a.py", "test_3b.py") or not (file.parent / "test_2a.py").exists():
         return False
+    if not uses_service(file):
+        return False  # a course's own lab 3
     return not (any(file.name in path for path in config.args) or is_lab_3_wanted(config))
+
+
+def imports_own_kvraft(file: Path, config: pytest.Config) -> bool:
+    """Whether a test file imports a package `kvraft` of its own project."""
+    imports_kvraft = re.search(r"^\s*(from|import) kvraft\b", _read(file), re.MULTILINE) and not uses_service(file)
+    return bool(imports_kvraft) and package_names.has_own_kvraft([file.parent, config.rootpath, *sys.path])
 
 
 def is_lab_3_wanted(config: pytest.Config) -> bool:
     """Whether there is the option --service, or -m or -k contains 3A or 3B, as in `-k TestBasic3A`."""
-    expressions = _NEGATED.sub("", f"{config.option.markexpr} {config.option.keyword}").upper()
-    return bool(get_option(config, "--service")) or any(part in expressions for part in SERVICE_PARTS)
+    return bool(get_option(config, "--service")) or any(
+        part in selecting_text(config).upper() for part in SERVICE_PARTS
+    )
+
+
+def selecting_text(config: pytest.Config) -> str:
+    """The values of -m and -k, without the words that follow `not`."""
+    return _NEGATED.sub("", f"{config.option.markexpr} {config.option.keyword}")
 
 
 def is_deselected(config: pytest.Config, test: pytest.Item) -> bool:
@@ -114,6 +130,10 @@ def explain_empty_selection(config: pytest.Config) -> list[str]:
         return []
     lines = [f"-k {keyword!r} selects no test. The lab's tests are:"]
     for part in known or PARTS:
-        names = re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / f"test_{part.lower()}.py"), re.MULTILINE)
-        lines.append(f"  {part}: {', '.join(names)}")
+        lines.append(f"  {part}: {', '.join(names_in_part(part))}")
     return lines
+
+
+def names_in_part(part: str) -> list[str]:
+    """The names of the lab's own tests in a part; empty if this copy of the lab lacks the part."""
+    return re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / f"test_{part.lower()}.py"), re.MULTILINE)

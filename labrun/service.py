@@ -6,19 +6,38 @@ that defines both StartKVServer and MakeClerk. Apart from this, a service is loa
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Iterable
 from pathlib import Path
-from types import ModuleType
-from typing import Any
 
 from labrun.solution import SERVICE, Solution, SolutionError
 
 __tracebackhide__ = True
 
+# What only tests of this lab's service use, and what only tests of a Raft use
+_OF_SERVICE = re.compile(rb"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(")
+_OF_RAFT = re.compile(rb"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b")
+
 
 def is_service_test(test: str) -> bool:
-    """Whether a test belongs to lab 3."""
+    """Whether a test's name belongs to lab 3."""
     return test.endswith(("3A", "3B"))
+
+
+def uses_service(file: Path) -> bool:
+    """Whether a file of tests certainly uses the harness of this lab's key/value service."""
+    return _OF_SERVICE.search(file.read_bytes()) is not None
+
+
+def needs_service(test: str, files: Iterable[Path]) -> bool:
+    """Whether `make_config` creates a key/value service for a test that may be defined in one of `files`.
+
+    A course may have a lab 3 of its own, whose tests have such names, but use `make_config` to create Rafts.
+    """
+    if not is_service_test(test):
+        return False
+    file = next((file for file in files if f"def {test}(".encode() in file.read_bytes()), None)
+    return file is None or uses_service(file) or _OF_RAFT.search(file.read_bytes()) is None
 
 
 def find_service(what: str, base: Path) -> Solution:
@@ -28,24 +47,3 @@ def find_service(what: str, base: Path) -> Solution:
         if file.suffix == ".py" and file.is_file():
             return Solution(what, SERVICE, file, False, file.parent, file.parent)
     raise SolutionError(f"--service {what}: there is no Python file {path}, nor a folder of that name with a server.py")
-
-
-def make_with(
-    raft: ModuleType, service: ModuleType, import_module: Callable[[str], ModuleType]
-) -> Callable[[Any, int, Any, Any, int], list[Any]]:
-    """Return a function for labrun.isolated.solution_server that makes a server, or a clerk if `me` is negative."""
-
-    def make(ends: Any, me: int, persister: Any, judges_channel: Any, maxraftstate: int) -> list[Any]:
-        if me < 0:
-            return [service.MakeClerk(ends)]
-
-        def make_raft(ends: Any, me: int, persister: Any, apply_channel: Any) -> Any:
-            # The process closes `judges_channel` after Kill. This must close the channel that the service has made.
-            judges_channel.close = apply_channel.close
-            return raft.Make(ends, me, persister, apply_channel)
-
-        import_module("kvraft.api").use_raft(make_raft)
-        server = service.StartKVServer(ends, me, persister, maxraftstate)
-        return [server, server.rf] if hasattr(server, "rf") else [server]
-
-    return make

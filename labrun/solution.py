@@ -22,13 +22,14 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass
 from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from labrun import HARNESS, HOME, PACKAGES, SERVICE_HARNESS, TESTS
+from labrun import HARNESS, HOME, PACKAGES, SERVICE_HARNESS, TESTS, package_names
 from labrun.solution_imports import any_normalization, raft_aliases
 
 __tracebackhide__ = True
@@ -212,11 +213,20 @@ def importable(solution: Solution) -> Iterator[None]:
     sys.path += map(str, solution.folders)
     sys.dont_write_bytecode = True
     try:
-        with any_normalization(solution.root):
+        hides_kvraft = package_names.is_lab_kvraft_hidden() or _imports_own_kvraft(solution)
+        with any_normalization(solution.root), package_names.lab_kvraft_hidden() if hides_kvraft else nullcontext():
             yield
     finally:
         sys.path[:] = path
         sys.dont_write_bytecode = write_no_bytecode
+
+
+@functools.cache
+def _imports_own_kvraft(solution: Solution) -> bool:
+    """Whether a Raft imports a module `kvraft` of its own, which the lab's package would hide."""
+    if solution.name == SERVICE or not package_names.has_own_kvraft(solution.folders):
+        return False
+    return any(name.partition(".")[0] == "kvraft" for file in solution.likely_files() for name in _imported(file))
 
 
 @contextlib.contextmanager

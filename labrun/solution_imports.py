@@ -93,7 +93,7 @@ class _AnyNormalization(FileFinder):
         return None
 
 
-_LOADERS = (
+LOADERS = (
     (ExtensionFileLoader, EXTENSION_SUFFIXES),
     (SourceFileLoader, SOURCE_SUFFIXES),
     (SourcelessFileLoader, BYTECODE_SUFFIXES),
@@ -107,7 +107,7 @@ def any_normalization(root: Path) -> Iterator[None]:
     def hook(path: str) -> FileFinder:
         if not Path(path).is_relative_to(root) or not os.path.isdir(path):
             raise ImportError
-        return _AnyNormalization(path, *_LOADERS)
+        return _AnyNormalization(path, *LOADERS)
 
     sys.path_hooks.insert(0, hook)
     _forget_finders(root)
