@@ -13,7 +13,7 @@ from labgrade.grades_folder import disk_errors, read_grading, read_submissions
 from labgrade.policy import GradingError
 from labgrade.process import Processes
 from labgrade.protocol import Key, Run
-from labgrade.safe_copy import scratch_folder
+from labgrade.scratch import scratch_folder
 from labgrade.submissions import take
 
 

@@ -18,7 +18,8 @@ LAB = [HOME / package for package in ("labgob", "labrpc", "raft", "kvraft")]
 
 HARNESS = (
     "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.command_summary", "raft.config", "raft.delays",
-    "raft.leaks", "raft.observer", "raft.persister", "raft.services", "raft.threads", "raft.without_kill",
+    "raft.differences", "raft.leaks", "raft.observer", "raft.persister", "raft.services", "raft.threads",
+    "raft.check_events", "raft.without_kill",
 )  # fmt: skip
 """The modules that a solution must not change."""
 

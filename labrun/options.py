@@ -112,6 +112,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "(default: warn if each test runs once)",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
+    "--which-half": {
+        **FLAG,
+        "help": "for lab 3: run a failed test again with the reference Raft and with the reference service, and say "
+        "which of them makes the difference (not in a handout)",
+    },
     "--hunt": {
         "metavar": "T",
         "nargs": "?",

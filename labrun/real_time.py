@@ -13,9 +13,11 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from labrun import solution
+from labrun.busy_loops import BusyLoopSampler
 from labrun.hang_watchdog import Watchdog
 from labrun.integrity import Snapshot, check_unchanged
 from labrun.locked_calls import LockedCalls
@@ -46,6 +48,7 @@ class RealTrial(TrialRun):
             self._context,
             Watchdog(self.solution, self.file, lambda: self.trial),
             noted_standstills() as self.standstills,
+            BusyLoopSampler(self._is_solution_file) as sampler,
         ):
             try:
                 test(self.make_config)
@@ -53,6 +56,12 @@ class RealTrial(TrialRun):
             finally:
                 harness.restore()
                 self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
+                self.busy_loop = sampler.found
+                if self.busy_loop:
+                    self.standstills = ()  # the solution itself has kept the machine busy
+
+    def _is_solution_file(self, path: str) -> bool:
+        return Path(path) != self.file and any(s.owns(path) for s in (self.solution, self.service) if s)
 
     def make_config(self, *args: Any, **kwargs: Any) -> Config:
         """Load the solution, and create its servers."""

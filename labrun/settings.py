@@ -22,6 +22,7 @@ from labrun.record import Mode
 from labrun.seeds import Seeds, read_seeds
 from labrun.service import find_service
 from labrun.solution import Solution
+from labrun.which_half import has_references
 
 if TYPE_CHECKING:
     from labsim.scheduler import Schedule
@@ -49,6 +50,7 @@ class Settings:
     columns: bool  # show the journal of a failed trial
     hunt: Amount | None  # run random scenarios instead of the lab's tests
     picture: bool  # draw each trial, and open the first picture that matters
+    which_half: bool  # run a failed test of lab 3 again with each reference solution
     taken: list[str]  # options that belong to another plugin or a conftest.py
     repeatable: list[str]  # --raft and --service with their values, for repeat commands
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
@@ -125,11 +127,14 @@ def _read(config: pytest.Config) -> Settings:
     hunt = parse_amount(get_option(config, "--hunt")) if get_option(config, "--hunt") else None
     sim = bool(get_option(config, "--sim")) or sim_check or race or hunt is not None
     isolate = bool(get_option(config, "--isolate"))
+    which_half = bool(get_option(config, "--which-half"))
     share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
     for wrong, message in (
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
+        (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
+        (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
         (hunt and sim_check, "--hunt runs its own scenarios: remove --sim-check"),
         (hunt and get_option(config, "--trials"), "--hunt runs its own scenarios: remove --trials"),
         (
@@ -165,6 +170,7 @@ def _read(config: pytest.Config) -> Settings:
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,
         picture=bool(get_option(config, "--picture")),
+        which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
         repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],
     )

@@ -6,19 +6,19 @@ import contextlib
 import os
 import sys
 import webbrowser
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from labrun import pytest_internals
+from labrun import HOME, interrupted_trials, pytest_internals
+from labrun.current_course_names import note_for_empty_selection, note_for_service_test
 from labrun.lab_tests import explain_empty_selection
-from labrun.options import has_lab_options
 from labrun.record import NodeId, Record, without_numbers
 from labrun.repeat_command import repeat_command
 from labrun.seeds import save_seeds
-from labrun.settings import existing_settings, get_settings, report_folder
+from labrun.settings import Settings, existing_settings, get_settings, report_folder
 from labrun.trials_table import counted, repeat_lines, shown_seeds, trials_table
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class Terminal:
         self.config = config
         self.records: list[Record] = []
         self.report: Report | None = None  # with --report
-        self._seed_is_saved = False
+        self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
     def show(self, line: str, nodeid: str, **markup: bool) -> None:
@@ -69,10 +69,20 @@ class Terminal:
         if any(map(NodeId.parse, ids)):
             get_settings(self.config)
 
-    def pytest_runtest_logstart(self) -> None:
-        if existing_settings(self.config) and not self._seed_is_saved:
-            save_seeds(self.config, get_settings(self.config).seeds)  # now, because the run may be killed
-            self._seed_is_saved = True
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        """Before the first test, save the seed because the run may be killed, and explain today's names of parts."""
+        s = existing_settings(self.config)
+        if s is None or self._has_begun:
+            return
+        self._has_begun = True
+        save_seeds(self.config, s.seeds)
+        self._write_note(note_for_service_test(self.config, nodeid))
+
+    def _write_note(self, note: str | None) -> None:
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        if reporter and note:
+            reporter.write_line(note, yellow=True)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         record: Record | None = getattr(report, "lab", None) or self._record_without_trial(report)
@@ -111,58 +121,84 @@ class Terminal:
         )
         return record
 
-    def pytest_sessionfinish(self) -> None:
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
         if self.records:
             save_seeds(self.config, get_settings(self.config).seeds, self.records)
+        elif not session.testscollected:  # also if pytest has refused a marker such as 3C
+            self._explain_empty_selection(session.exitstatus)
+
+    def _explain_empty_selection(self, exitstatus: int) -> None:
+        has_settings = existing_settings(self.config) is not None
+        if not (has_settings or self.config.rootpath == HOME):
+            return
+        note = note_for_empty_selection(self.config)
+        if note is None and has_settings and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            note = "\n".join(explain_empty_selection(self.config))
+        self._write_note(note)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_terminal_summary(self, exitstatus: int) -> Generator[None]:
-        """Print one full report for each kind of failure, and after trials a table and all failures."""
-        reporter = self.config.pluginmanager.getplugin("terminalreporter")
-        if reporter is None or not self.records:
-            is_lab_run = has_lab_options(self.config) or existing_settings(self.config)
-            if reporter and is_lab_run and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
-                for line in explain_empty_selection(self.config):
-                    reporter.write_line(line)
+    def pytest_terminal_summary(self) -> Generator[None]:
+        """Shorten pytest's list of failures, and add the lab's summary below it."""
+        reporter, s = self.config.pluginmanager.getplugin("terminalreporter"), existing_settings(self.config)
+        if reporter is None:
             return (yield)
-        s = get_settings(self.config)
-        if reporter.currentfspath is self._file_of_line:
+        if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
-        failed = reporter.stats.get("failed", [])
-        shown = _first_of_each_kind(failed)
-        for report in failed:
-            if report not in shown:
-                pytest_internals.show_in_summary_only(report)
-        if s.trials > 1 and failed:
-            reporter.stats["failed"] = shown  # after many trials, not even that line
-        if s.columns and reporter.hasmarkup:
-            from labrun.trial_report import colour_columns  # not above, because it imports the whole lab
+        with _one_report_of_each_kind(reporter, s) if s and self.records else contextlib.nullcontext():
+            yield
+        if s and s.trials > 1 and self.records:
+            self._show_trials(reporter)
+        interrupted = interrupted_trials.load(self.config)
+        for trial in interrupted:
+            reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
+            for title, text in _coloured(trial.sections) if reporter.hasmarkup else trial.sections:
+                reporter.write_sep("-", title)
+                reporter.write_line(text)
+        if s and s.picture and (self.records or interrupted):
+            failed_first = sorted(self.records, key=lambda r: r.passed)
+            self._show_picture(reporter, [*(t.picture for t in interrupted), *(r.picture for r in failed_first)])
 
-            for report in shown:
-                report.sections = colour_columns(report.sections)
-        yield
-        if failed:
-            reporter.stats["failed"] = failed
-        if s.trials > 1:
-            seeds = sorted({record.seed for record in self.records})
-            is_range = len(seeds) > 1 and seeds == list(range(seeds[0], seeds[-1] + 1))
-            listed = f"seeds {seeds[0]} to {seeds[-1]}" if is_range else shown_seeds(seeds)
-            reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {listed}")
-            for line in [*trials_table(self.records), "", *repeat_lines(self.records)]:
-                reporter.write_line(line)
-        if s.picture:
-            self._show_picture(reporter)
+    def _show_trials(self, reporter: pytest.TerminalReporter) -> None:
+        """Print the table of trials, and all failures."""
+        seeds = sorted({record.seed for record in self.records})
+        is_range = len(seeds) > 1 and seeds == list(range(seeds[0], seeds[-1] + 1))
+        listed = f"seeds {seeds[0]} to {seeds[-1]}" if is_range else shown_seeds(seeds)
+        reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {listed}")
+        for line in [*trials_table(self.records), "", *repeat_lines(self.records)]:
+            reporter.write_line(line)
 
-    def _show_picture(self, reporter: pytest.TerminalReporter) -> None:
-        """Open the picture of the first failed test, or of the first test if all passed, and print its path."""
-        failed_first = sorted(self.records, key=lambda r: r.passed)
-        name = next((r.picture for r in failed_first if r.picture), None)
+    def _show_picture(self, reporter: pytest.TerminalReporter, pictures: list[str | None]) -> None:
+        """Open the first picture that exists, and print its path."""
+        name = next(filter(None, pictures), None)
         if name is None:
             reporter.write_line("no picture: no test has created its servers")
             return
         picture = ((report_folder(self.config) or Path()) / name).resolve()
         opened = _has_display() and webbrowser.open(picture.as_uri())
         reporter.write_line(f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}")
+
+
+@contextlib.contextmanager
+def _one_report_of_each_kind(reporter: pytest.TerminalReporter, s: Settings) -> Iterator[None]:
+    """Let pytest print a full report only for the first failure of each kind."""
+    failed = reporter.stats.get("failed", [])
+    shown = _first_of_each_kind(failed)
+    for report in failed:
+        if report not in shown:
+            pytest_internals.show_in_summary_only(report)
+        elif s.columns and reporter.hasmarkup:
+            report.sections = _coloured(report.sections)
+    if s.trials > 1 and failed:
+        reporter.stats["failed"] = shown  # after many trials, the others have no line in the short summary either
+    yield
+    if failed:
+        reporter.stats["failed"] = failed
+
+
+def _coloured(sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
+    from labrun.trial_report import colour_columns  # not above, because it imports the whole lab
+
+    return colour_columns(sections)
 
 
 def _first_of_each_kind(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:

@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from labrun.interrupted_trials import InterruptedTrial
 from labrun.isolated.shared_state import shared
 from labrun.record import Cause, Record, facts_of
 from labrun.rule_check import PaperBroken
@@ -23,8 +24,10 @@ from labrun.solution import SolutionError
 from labrun.trial_run import TrialRun
 from labrun.version import digest_of
 from labrun.virtual_time import RaceFound
+from labrun.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labwatch import Journal
 from labwatch.picture import page, write
+from labwatch.step_log import shorten_log
 from labwatch.text_timeline import columns, painted
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
@@ -53,6 +56,7 @@ class TrialReport:
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
         self._races = run.races
+        self._service = run.service
         self._rules = run.rules
         self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
@@ -69,6 +73,19 @@ class TrialReport:
             report.sections = [(title, text) for title, text in self._sections(report.sections) if text]
         report.lab = self._record  # type: ignore[attr-defined]
 
+    def after_ctrl_c(self) -> InterruptedTrial:
+        """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
+        if self._journal is not None and self._settings.picture:
+            self._write_picture(self._journal)
+        sections = [
+            (COLUMNS, self._columns()),
+            ("no picture", self._picture_error),
+            ("repeat with", self._record.repeat),
+        ]
+        return InterruptedTrial(
+            self._record.test, self._record.seed, [s for s in sections if s[1]], self._record.picture
+        )
+
     def _write_files(self, journal: Journal) -> None:
         """Write the journal of a failure with --report, and the picture with --report or --picture.
 
@@ -82,13 +99,16 @@ class TrialReport:
             except Exception as e:
                 self._journal_error = _describe_error(e)
         if reported or self._settings.picture:
-            try:
-                name = f"pictures/{self._record.file_name}.html"
-                path = (folder or picture_folder(self._config)) / name
-                write(path, page(journal.lines(**self._header)))
-                self._record = self._record.changed(picture=name if folder else str(path))
-            except Exception as e:
-                self._picture_error = _describe_error(e)
+            self._write_picture(journal)
+
+    def _write_picture(self, journal: Journal) -> None:
+        folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
+        try:
+            path = (folder or picture_folder(self._config)) / name
+            write(path, page(journal.lines(**self._header)))
+            self._record = self._record.changed(picture=name if folder else str(path))
+        except Exception as e:
+            self._picture_error = _describe_error(e)
 
     def _write_journal(self, journal: Journal, folder: Path) -> str:
         """Write the journal as JSON, and as text with columns. Return the name of the first file."""
@@ -125,6 +145,7 @@ class TrialReport:
             "cause": record.cause,
             "message": record.message,
             "facts": facts_of(self._error) if self._error is not None else "",
+            "interrupted": isinstance(self._error, KeyboardInterrupt),
             "causes": record.causes,
             "repeat": record.repeat,
             "broken": [
@@ -163,6 +184,7 @@ class TrialReport:
             ("picture", str(picture)),
             ("no picture", self._picture_error),
             ("likely causes", "\n".join(record.causes)),
+            ("which half?", self._which_half_advice()),
             ("repeat with", record.repeat),
         ]
 
@@ -171,9 +193,10 @@ class TrialReport:
         events = self._trial.events if self._trial else []
         end = next((n for n, line in enumerate(events, 1) if line.endswith(BEFORE_THREADS)), len(events))
         threads = [line for line in events[end:] if THREAD_LINE.match(line)]
+        steps = shorten_log(events[:end])
         if self._record.cause in HANGS or any("waiting for" in line for line in threads):
-            return [*events[:end], *threads]
-        return [line.removesuffix(BEFORE_THREADS) for line in events[:end]]
+            return [*steps, *threads]
+        return [line.removesuffix(BEFORE_THREADS) for line in steps]
 
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""
@@ -182,6 +205,14 @@ class TrialReport:
             return []
         explained = [broken for broken in record.broken if any(broken in cause for cause in record.causes)]
         return [line for line in rules.lines() if not any(broken in line for broken in explained)]
+
+    def _which_half_advice(self) -> str:
+        """Mention --which-half for a failure in lab 3, if both halves are the user's own."""
+        s, service = self._settings, self._service
+        is_own = service is not None and service.file != REFERENCE_SERVICE and s.solution.file != REFERENCE_RAFT
+        if not is_own or s.which_half or s.hunt or s.isolate or not has_references():
+            return ""
+        return "add --which-half to learn whether the Raft or the service makes the difference"
 
     def _describe_races(self) -> str:
         reports = [str(race) for race in self._races[:MAX_RACES]]

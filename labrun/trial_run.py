@@ -9,6 +9,7 @@ from types import ModuleType
 from typing import Any
 
 from labrun import HARNESS, SERVICE_HARNESS
+from labrun.busy_loops import BusyLoop
 from labrun.locked_calls import LockedCalls
 from labrun.rule_check import RuleCheck
 from labrun.solution import Solution
@@ -37,6 +38,7 @@ class TrialRun:
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     races: Sequence[Race] = field(default=(), init=False)
     self_deadlocks: Sequence[Any] = field(default=(), init=False)  # of raft.threads or labsim.errors
+    busy_loop: BusyLoop | None = field(default=None, init=False)
     standstills: Sequence[tuple[float, float]] = field(default=(), init=False)  # see labrun.standstills
 
     @property

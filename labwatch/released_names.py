@@ -1,9 +1,10 @@
 """Aliases for the modules `labwatch.columns` and `labwatch.paper` of a released version."""
 
 import sys
+from importlib import import_module
 from types import ModuleType
 
-from labwatch import raft_rules, text_timeline
+from labwatch import raft_rules
 from labwatch.journal import Journal
 
 
@@ -14,9 +15,11 @@ def judge(journal: Journal, monitor: raft_rules.Monitor) -> None:
     monitor.see(journal.events)
 
 
-paper = ModuleType("labwatch.paper")
-vars(paper).update(__file__=__file__, Broken=raft_rules.Broken, Monitor=raft_rules.Monitor, judge=judge)
-
-for name, module in {"columns": text_timeline, "paper": paper}.items():
-    sys.modules[f"labwatch.{name}"] = module
+def _add_module(name: str, **contents: object) -> None:
+    module = sys.modules[f"labwatch.{name}"] = ModuleType(f"labwatch.{name}")
+    vars(module).update(contents, __file__=__file__)
     setattr(sys.modules["labwatch"], name, module)
+
+
+_add_module("columns", __getattr__=lambda name: getattr(import_module("labwatch.text_timeline"), name))
+_add_module("paper", Broken=raft_rules.Broken, Monitor=raft_rules.Monitor, judge=judge)

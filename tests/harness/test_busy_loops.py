@@ -1,0 +1,119 @@
+"""Tests that a loop which never waits is named with its line, and that loops which wait are not."""
+
+from __future__ import annotations
+
+import contextlib
+import runpy
+import sys
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import Lab
+from labrun.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
+
+PROGRAM = """\
+import time
+
+def ticker(started, done, lock, items):
+    started.set()
+    while not done.is_set():
+        step(done, lock, items)
+
+def step(done, lock, items):
+    {}
+"""
+
+
+@contextlib.contextmanager
+def running(file: Path, step: str) -> Iterator[threading.Lock]:
+    """Run PROGRAM with this body of `step` in a thread, while the caller holds the lock."""
+    file.write_text(PROGRAM.format(step))
+    started, done, lock = threading.Event(), threading.Event(), threading.Lock()
+    thread = threading.Thread(target=runpy.run_path(str(file))["ticker"], args=(started, done, lock, []))
+    with lock:
+        thread.start()
+        started.wait()
+        try:
+            yield lock
+        finally:
+            done.set()
+    thread.join()
+
+
+@pytest.mark.parametrize(
+    ("step", "is_busy"),
+    [
+        ("pass", True),
+        ("time.sleep(0)", True),
+        ("while items: items.pop()", True),
+        ("time.sleep(0.05)", False),
+        ("done.wait(0.05)", False),
+        ("with lock: pass", False),
+    ],
+)
+def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_busy: bool) -> None:
+    file = tmp_path / "mine.py"
+    sampler = BusyLoopSampler(lambda path: path == str(file))
+    with running(file, step):
+        for _ in range(3 * MIN_SAMPLES):
+            threading.Event().wait(0.001)
+            sampler.sample(sys._current_frames())
+    assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
+
+
+def test_lines_outside_of_loops_have_no_loop(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(PROGRAM.format("pass"))
+    assert loop_around([(str(tmp_path / "mine.py"), 4), (str(tmp_path / "missing.py"), 5)]) is None
+
+
+SPINS = """
+import threading
+
+class Raft:
+    def __init__(self, peers, me, persister, applyCh):
+        self.mu, self.dead = threading.Lock(), False
+        threading.Thread(target=self.ticker, daemon=True).start()
+
+    def ticker(self):
+        while not self.dead:
+            with self.mu:
+                self.due = not self.dead
+
+    def GetState(self): return 0, False
+    def Start(self, command): return -1, 0, False
+    def Kill(self): self.dead = True
+
+Make = Raft
+"""
+UNTIL_FOUND = """
+import threading, pytest
+pytestmark = getattr(pytest.mark, "2A")
+
+def wait_for_sampler():
+    next(thread for thread in threading.enumerate() if thread.name == "lab busy loops").join()
+
+def TestPasses2A(make_config):
+    with make_config(1):
+        wait_for_sampler()
+
+def TestFails2A(make_config):
+    with make_config(1) as cfg:
+        wait_for_sampler()
+        cfg.fail("no leader")
+"""
+STANDS_STILL = """
+import contextlib, time
+from labrun import real_time
+real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() + 0.2, time.monotonic() + 20)])
+"""
+
+
+def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
+    lab.solution(SPINS, "mine.py")
+    result = lab.run_quick("--raft=mine.py", source=STANDS_STILL + UNTIL_FOUND)
+    loop = "the loop at mine.py:10, in ticker, never waits: *"
+    result.stdout.fnmatch_lines([f"  warning: {loop}", "    no leader", f"    likely cause: {loop}"])
+    assert "too busy" not in result.stdout.str()

@@ -1,0 +1,58 @@
+"""Tests of the line for users who select Raft's parts by the names on MIT's current pages, 3A to 3D."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from conftest import REPOSITORY, Lab, needs_whole_lab
+from labrun.current_course_names import note_for_empty_selection, note_for_service_test
+
+pytestmark = needs_whole_lab
+
+RAFT = f"--raft={REPOSITORY}/raft/skeleton.py"
+
+
+def config_of(pytester: pytest.Pytester, command: str) -> pytest.Config:
+    return pytester.parseconfig("-p", "no:hypothesispytest", *shlex.split(command))
+
+
+@pytest.mark.parametrize(
+    ("command", "advice"),
+    [
+        ("-m 3C", "3C (persistence), run: pytest -m 2C"),
+        ("-m '3C or 3D' --sim", "3C and 3D (persistence, log compaction), run: pytest -m '2C or 2D' --sim"),
+        ("-k TestReElection3A", "3A (leader election), run: pytest -k TestReElection2A"),
+        ("-m 3B -k BasicAgree --raft my.py", "3B (log replication), run: pytest -m 2B -k BasicAgree --raft my.py"),
+        ("-k 3d", "3D (log compaction), run: pytest -k 2D"),
+        ("-m 3A -k Sped", None),
+        ("-m 2E", None),
+        ("-m 'not 3A'", None),
+    ],
+)
+def test_note_for_an_empty_selection(pytester: pytest.Pytester, command: str, advice: str | None) -> None:
+    note = note_for_empty_selection(config_of(pytester, command))
+    assert note == (advice and f"note: Raft's parts are called 2A to 2D here, as in 2022. For MIT's current {advice}")
+
+
+@pytest.mark.parametrize(
+    ("command", "test", "advice"),
+    [
+        ("-m 3A --raft my.py", "TestBasic3A", "pytest -m 2A --raft my.py"),
+        ("-m 3B --raft my.py --hunt", "TestHunt3B", "pytest -m 2B --raft my.py"),
+        ("-k TestBasic3A --raft my.py", "TestBasic3A", "pytest -m 2A --raft my.py"),
+        ("-m 3A --raft my.py --service mine", "TestBasic3A", None),
+        ("-m 3A", "TestBasic3A", None),
+        ("-m 3A --raft my.py", "TestOfTheCourse3A", None),
+    ],
+)
+def test_note_for_a_service_test(pytester: pytest.Pytester, command: str, test: str, advice: str | None) -> None:
+    note = note_for_service_test(config_of(pytester, command), f"test_3a.py::{test}")
+    assert (note and note.partition("run: ")[2]) == advice
+
+
+@pytest.mark.parametrize("selection", ["-m 3C", "-k TestReElection3A", "-m 3A -k TestBasic3A --sim"])
+def test_note_is_printed_once(lab: Lab, selection: str) -> None:
+    output = lab.run("-q", RAFT, *selection.split()).outlines
+    assert sum(line.startswith("note: ") and "For MIT's current 3" in line for line in output) == 1
