@@ -17,9 +17,9 @@ LAB = [HOME / package for package in ("labgob", "labrpc", "raft", "kvraft")]
 """The folders of the packages that a lab test uses."""
 
 HARNESS = (
-    "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.command_summary", "raft.config", "raft.delays",
-    "raft.differences", "raft.leaks", "raft.observer", "raft.persister", "raft.services", "raft.threads",
-    "raft.check_events", "raft.without_kill",
+    "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.check_events", "raft.command_summary", "raft.config",
+    "raft.delays", "raft.differences", "raft.leaks", "raft.observer", "raft.persister", "raft.services",
+    "raft.thread_report", "raft.threads", "raft.without_kill",
 )  # fmt: skip
 """The modules that a solution must not change."""
 
