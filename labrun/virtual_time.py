@@ -19,9 +19,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import KW_ONLY, dataclass, field, replace
 from operator import attrgetter
+from types import FrameType
 from typing import Any
 
 from labrun import HOME, LAB
+from labrun.busy_loops import loop_around
 from labrun.hang_watchdog import PATIENCE, calls_into, hanging_call
 from labrun.integrity import Snapshot, check_unchanged
 from labrun.locked_calls import LockedCalls
@@ -44,7 +46,7 @@ from labrun.trial_run import TrialRun
 from labsim import Endless, Patience, Stuck, World
 from labsim.race_report import group_by_line
 from labsim.scheduler import MAIN_THREAD, Schedule
-from labsim.thread_dump import ThreadState
+from labsim.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
 from labwatch import RING, Journal
 from raft.config import TIME_LIMIT, Config, LabFailure
@@ -95,6 +97,7 @@ class VirtualTrial(TrialRun):
             report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
         )
+        world.scheduler.on_busy = self._note_busy_loop
 
         harness = Snapshot([])
         journal = self._start_journal(world, virtual=True)
@@ -132,6 +135,13 @@ class VirtualTrial(TrialRun):
             self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:
                 self.races = group_by_line(world.detector.races)
+
+    def _note_busy_loop(self, frame: FrameType) -> None:
+        """Keep the first loop of the solution in which a thread passes many scheduling points and never waits."""
+        if self.busy_loop is None:
+            places = ((f.f_code.co_filename, f.f_lineno) for f in frames_of_program(frame))
+            owners = [solution for solution in (self.solution, self.service) if solution]
+            self.busy_loop = loop_around(place for place in places if any(s.owns(place[0]) for s in owners))
 
     def _examine_threads(self, threads: Sequence[ThreadState], now: float) -> str:
         """Keep and list the facts about the threads of a world that fails. The harness cannot run there any more."""

@@ -53,6 +53,7 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     trial.run_and_check(repeatable=False)  # raises for a failure, a race or a broken rule
 
     assert lines[-1].startswith("  ... Passed --")
+    assert trial.busy_loop is None
     assert trial.rules is not None
     assert trial.rules.warnings == []
     has_logs = not test.endswith("2A")

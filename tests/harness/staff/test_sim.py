@@ -136,6 +136,16 @@ def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: 
     assert real.endswith("waiting for mu of server 0, which it holds itself")
 
 
+def test_loop_that_never_waits_is_named_although_the_test_passes(lab: Lab) -> None:
+    lab.variant(
+        "    def boot(self):\n        super().boot()\n        self.go('poller', self.poll)\n"
+        "    def poll(self):\n        while not self.killed():\n            with self.mu: pass\n"
+    )
+    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--seed", "1")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  warning: the loop at raft.py:13, in poll, never waits*"])
+
+
 def test_thread_running_after_kill_is_reported(lab: Lab) -> None:
     lab.variant(
         "    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
