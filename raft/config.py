@@ -35,7 +35,6 @@ Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name cont
 
 from __future__ import annotations
 
-import collections
 import functools
 import random
 import string
@@ -43,7 +42,7 @@ import threading
 import time
 import traceback
 import types
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn, Self, cast
 
@@ -59,7 +58,8 @@ from raft.observer import NoObserver
 from raft.observer import Observer as Observer
 from raft.persister import Persister
 from raft.services import Services, equal
-from raft.threads import SelfDeadlock, Stacks, describe_exception, innermost_line, server_at
+from raft.thread_report import describe_hang, describe_thread, list_threads
+from raft.threads import SelfDeadlock, Stacks, ThreadFacts, describe_exception, innermost_line, server_at
 from raft.without_kill import RaftWithoutKill, has_kill
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -128,6 +128,7 @@ class Trial:
         self.figures: Figures | None = None  # set by `end`, or by clean-up if the test did not reach `end`
         self.events: list[str] = []  # the log: each method that the test called, with its time
         self.leaked: list[threading.Thread] = []  # threads that could not be ended
+        self.threads: Sequence[ThreadFacts] = ()  # the solution's threads at the time when the test failed
         self.self_deadlocks: list[SelfDeadlock] = []  # in the solution, at the time when the test failed
         self.failure: LabFailure | None = None  # the first failure that was found in the background
         self.failed = threading.Event()
@@ -156,8 +157,8 @@ class Trial:
     def places(self, threads: Collection[threading.Thread]) -> list[str]:
         """Describe where the solution's threads are, for the log of a failure. `threads` run in this process."""
         stacks = Stacks(threads)
-        self.self_deadlocks = list(stacks.self_deadlocks())
-        return [f"{stacks.name(thread)}: {stacks.where(thread)}" for thread in threads if not stacks.is_idle(thread)]
+        self.threads, self.self_deadlocks = stacks.busy(), list(stacks.self_deadlocks())
+        return [describe_thread(thread) for thread in self.threads]
 
     def close(self) -> None:
         """End what `make` has started. Clean-up calls this after the Kills and the end of the network."""
@@ -227,9 +228,8 @@ class Config:
         if e is not None:
             self._report(e, background=False)
             self._note(f"the test ends here: {type(e).__name__}; its threads are")
-            places = collections.Counter(self._trial.places(self._threads()))
-            for place, count in places.most_common(50):
-                self._note(f"    {place}" + (f" ({count} of them)" if count > 1 else ""))
+            for line in list_threads(self._trial.places(self._threads())):
+                self._note(line)
         self.cleanup()
         if e is None:
             self.check()
@@ -505,8 +505,8 @@ class Config:
             kill.join(max(0.0, deadline - time.monotonic()))
         stuck = [kill for kill in kills if kill.is_alive()]
         if stuck and self._trial.failure is None:
-            stacks = Stacks(self._threads())
-            places = "; ".join(f"{kill.name}: {stacks.where(kill)}" for kill in stuck)
+            threads = Stacks(self._threads()).busy()
+            places = "\n".join(describe_hang(kill.ident or 0, threads) for kill in stuck)
             self._fail_later(LabFailure(f"Kill has not returned for {KILL_PATIENCE:g} s", places, cause="deadlock"))
 
     def _threads(self) -> list[threading.Thread]:

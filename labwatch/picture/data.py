@@ -516,8 +516,10 @@ class Trial:
 
 
 def _split_threads(facts: str) -> tuple[str, list[str], list[str]]:
-    """Split the text of a deadlock, in which each thread has a paragraph. Return the text without the threads, the
-    threads that hold a lock or wait for one, and the other threads."""
+    """Split the text of a deadlock in a journal of an older release, in which each thread has a paragraph.
+
+    Return the text without the threads, the threads that hold a lock or wait for one, and the other threads.
+    """
     paragraphs = facts.split("\n\n")
     threads = [p.strip() for p in paragraphs if re.match("  .* waits in ", p)]
     if not threads:

@@ -340,6 +340,20 @@ def test_hanging_kill_fails_and_names_lock_holder(
     assert "waiting for mu of server 0, held by server 0 ticker (in HoldsItsLock.tick, " in str(error.value)
 
 
+def test_differing_logs_are_noted_once_and_only_near_the_difference(cluster: Cluster) -> None:
+    cfg = cluster.make(2)
+    for server in (0, 1):
+        for index in range(1, 50):
+            cluster.raft(server).apply(index, "x" * 5000 if server and index >= 40 else index)
+        cluster.raft(server).applyCh.put(ApplyMsg())  # returns when the service has dealt with the last command
+    with raises("apply error: commit index=40 server=1 x+[.]{3} of 5000 characters != server=0 40"):
+        cfg.check()
+    assert [line[12:] for line in cluster.trial.events if ": log " in line] == [
+        f"1: log {{..., 37: 37, 38: 38, 39: 39, 40: '{'x' * 20}... of 5000 characters'}}",
+        "0: log {..., 37: 37, 38: 38, 39: 39, 40: 40, 41: 41, 42: 42, 43: 43, ...}",
+    ]
+
+
 def test_sleep_ends_early_when_a_background_check_fails(cluster: Cluster) -> None:
     cfg = cluster.make(1)
     del cfg.sleep  # the real method

@@ -26,6 +26,7 @@ from raft.config import Config
 
 BROKEN = REPOSITORY / "tests/harness/staff/broken"
 RAFT = REPOSITORY / "raft/raft.py"
+RELEASE = pytest.mark.release  # for variants that wait in real time or start workers
 
 
 def of(file: Path) -> solution.Solution:
@@ -260,7 +261,8 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
 
 
 def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
-    lab.run("-m", "2A", "--raft", BROKEN / "half_the_votes_are_enough.py", "--sim", "--seed", "1", "--report", "out")
+    raft = BROKEN / "half_the_votes_are_enough.py"
+    lab.run("-m", "2A", "-k", "Initial or ReElect", "--raft", raft, "--sim", "--seed", "1", "--report", "out")
     records = map(from_line, (lab.pytester.path / "out/records.jsonl").read_bytes().splitlines())
     assert {record.passed: bool(record.journal) for record in records} == {True: False, False: True}
 
@@ -303,7 +305,7 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     assert len(stops) == before
 
 
-@pytest.mark.parametrize("how", [["--sim"], []], ids=["virtual", "real threads"])
+@pytest.mark.parametrize("how", [["--sim"], pytest.param([], marks=RELEASE)], ids=["virtual", "real threads"])
 def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) -> None:
     lab.variant(
         "    passedOn = False\n"
@@ -333,7 +335,11 @@ def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both sent as leader of term *"])
 
 
-@pytest.mark.parametrize("how", [["--sim"], ["--sim", "--trials", "2", "-n", "1"], []], ids=" ".join)
+@pytest.mark.parametrize(
+    "how",
+    [["--sim"], pytest.param(["--sim", "--trials", "2", "-n", "1"], marks=RELEASE), pytest.param([], marks=RELEASE)],
+    ids=["virtual", "in a worker", "real threads"],
+)
 def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     args = ("-m", "2A", "-k", "ReElect", "--raft", raft, "--seed", "1", *how)
