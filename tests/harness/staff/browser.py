@@ -73,6 +73,10 @@ class Browser:
             "--disable-gpu",
             "--hide-scrollbars",
             "--no-first-run",
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--disable-extensions",
+            "--disable-features=BackForwardCache,ProactivelySwapBrowsingInstance,RenderDocument",  # keep the process
         )
         if os.geteuid() == 0:
             options = (*options, "--no-sandbox")
@@ -143,13 +147,23 @@ class Browser:
             page.told(answer)
         return answer
 
-    def open(self, path: Path, width: int = 1400, height: int = 900, *, dark: bool = False, says: bool = True) -> Page:
-        """Open a file in a new page. Wait until its script is ready, or just until it is loaded if `says` is false."""
+    def _new_page(self) -> Page:
         target = self.tell("Target.createTarget", url="about:blank")["targetId"]
         session = self.tell("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         page = self.pages[session] = Page(self, session)
         for domain in ("Runtime", "Page", "Network", "Log"):
             page.tell(f"{domain}.enable")
+        return page
+
+    def open(self, path: Path, width: int = 1400, height: int = 900, *, dark: bool = False, says: bool = True) -> Page:
+        """Open a file. Wait until its script is ready, or just until it is loaded if `says` is false.
+
+        The file replaces the previous one, because a new page would start another process.
+        """
+        page = next(iter(self.pages.values()), None) or self._new_page()
+        page.value("globalThis.isReplaced = true")
+        page.complaints.clear()
+        page.requests.clear()
         page.resize(width, height)
         page.tell(
             "Emulation.setEmulatedMedia",
@@ -158,9 +172,10 @@ class Browser:
         page.tell("Page.navigate", url=path.as_uri())
         until = time.monotonic() + PATIENCE
         begun = "typeof ready !== 'undefined'" if says else "location.protocol === 'file:'"
-        while not page.value(f"document.readyState === 'complete' && {begun}"):
+        while not page.value(f"!globalThis.isReplaced && document.readyState === 'complete' && {begun}"):
             assert not page.complaints, f"the page does not come up: {page.complaints}"
             assert time.monotonic() < until, "the page does not come up"
+            self.listen(0.01)
         page.value("ready.then(() => true)" if says else "true")
         return page
 

@@ -20,6 +20,7 @@ from observed_trial import BROKEN, REPOSITORY, observe_trial
 from test_picture import HOSTILE, PictureTrial, header, page_data, sendable, two_votes
 
 RULE = "server 1 voted for 0 and for 2, both in term 4"
+RELEASE = pytest.mark.release
 
 pytestmark = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 
@@ -78,8 +79,10 @@ def panel(page: Page) -> str:
 # --- opening ---
 
 
-@pytest.mark.parametrize("dark", [False, True], ids=["light", "dark"])
-@pytest.mark.parametrize("width", [1400, 380])
+@pytest.mark.parametrize(
+    ("width", "dark"),
+    [(1400, False), (380, True), pytest.param(1400, True, marks=RELEASE), pytest.param(380, False, marks=RELEASE)],
+)
 def test_page_draws_without_errors_or_network_requests(chromium, pages, dark, width):
     shown = chromium.open(pages / "no_leader.html", width, dark=dark)
     colours = evaluate(
@@ -372,7 +375,13 @@ def test_page_contains_the_trial_as_text(chromium, pages):
 # --- hostile text ---
 
 
-@pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param("".join(HOSTILE), id="all"),
+        *(pytest.param(t, id=str(n), marks=RELEASE) for n, t in enumerate(HOSTILE)),
+    ],
+)
 def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     fake = PictureTrial(
         test=text,
@@ -420,6 +429,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
 # --- the README's picture ---
 
 
+@pytest.mark.release
 def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
     """The picture is written to labwatch/picture/example.png if the environment variable PICTURE is set."""
     trials = (observe_trial(BROKEN / "half_the_votes_are_enough.py", "TestReElection2A", seed) for seed in range(1, 40))
