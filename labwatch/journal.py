@@ -128,7 +128,7 @@ class OfCall(OfServer):
     call: int
 
 
-class Sent(OfCall):
+class Sent(OfCall, gc=True):  # the request's classes can lead back to the journal, through the solution's modules
     to: int
     request: Request
 

@@ -226,7 +226,10 @@ class Config:
         self, kind: type[BaseException] | None, e: BaseException | None, tb: types.TracebackType | None
     ) -> None:
         if e is not None:
-            self._report(e, background=False)
+            if isinstance(e, KeyboardInterrupt):
+                self._observer.noted("interrupted by Ctrl-C")
+            else:
+                self._report(e, background=False)
             self._note(f"the test ends here: {type(e).__name__}; its threads are")
             for line in list_threads(self._trial.places(self._threads())):
                 self._note(line)

@@ -175,6 +175,14 @@ def test_checks_and_long_pauses_are_recorded(journal: Journal, cfg: Config) -> N
     assert checks[-1][:2] == (3, "failed")
 
 
+def test_ctrl_c_is_no_failure(journal: Journal, cfg: Config) -> None:
+    with pytest.raises(KeyboardInterrupt), cfg:
+        raise KeyboardInterrupt
+    events = events_since(journal, 0)
+    assert {"kind": "noted", "text": "interrupted by Ctrl-C"} in events
+    assert "failed" not in {event["kind"] for event in events}
+
+
 def test_snapshots_are_recorded() -> None:
     run = observe_trial(RAFT, "TestSnapshotInstall2D", seed=0)
     kinds = [event["kind"] for event in events_since(run.journal, 0)]
