@@ -120,11 +120,6 @@ class Stacks:
         """Whether the thread runs no code of the program. A thread of the network that waits for work is idle."""
         return not any(map(is_of_program, self._frames[thread]))
 
-    def where(self, thread: Thread) -> str:
-        from raft.thread_report import describe_place
-
-        return describe_place(self.facts(thread))
-
     def busy(self) -> list[ThreadFacts]:
         """The facts about all threads that are not idle."""
         return [self.facts(thread) for thread in self._frames if not self.is_idle(thread)]
