@@ -437,7 +437,7 @@ def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
     file = tmp_path / "page.html"
     repeat = {"repeat": "pytest -m 2A -k TestReElection2A --raft myraft.py --sim --seed 1"}
     write(file, page(w.journal.lines(**header(w, "TestReElection2A") | repeat)))
-    shown = chromium.open(file, 1100, 610)
+    shown = chromium.open(file, 1200, 700)
     evaluate(shown, "picture.choose({ alarm: 0 })")
     png = REPOSITORY / "labwatch/picture/example.png" if os.environ.get("PICTURE") else tmp_path / "example.png"
     shown.picture(png)
