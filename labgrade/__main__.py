@@ -11,39 +11,36 @@ import io
 import os
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, get_args
 
-from _pytest.mark.expression import Expression
-
 if sys.platform == "win32":
     sys.exit("labgrade needs Linux or macOS. On Windows, run it in WSL")
 
-from labgrade import gallery, grade_texts, policy, returning
-from labgrade.autograder import make_zip
+from labgrade import autograder, class_grading, gallery, grade_texts, policy
 from labgrade.batch import Batch
-from labgrade.class_folder import read_class
-from labgrade.gradebooks import score_column
-from labgrade.grades import read_grades
-from labgrade.grades_folder import read_submissions, seed_of
+from labgrade.class_folder import NamedInOptions, apply_options, read_class
+from labgrade.graded_tests import collect
+from labgrade.grades_folder import disk_errors, read_grading, read_submissions, seed_of
 from labgrade.handout import Handout, make_classroom
+from labgrade.kept_roster import load_roster
 from labgrade.policy import Grading, GradingError, Paper
-from labgrade.process import collect
 from labgrade.progress import run, status
-from labgrade.publish import publish
 from labgrade.repeat import repeat
-from labgrade.roster import Roster
 from labgrade.sandbox import Kind
+from labgrade.scratch import stopping_on_signals
 from labgrade.students import find, match
 from labrun import scoring
+from labrun.pytest_internals import selected_markers
 from labrun.settings import ALL_PARTS, PARTS
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
 ROSTER = "the class list: Moodle's grading worksheet, Canvas's gradebook, or a table with names and IDs (kept in --out)"
+GROUPS = "a table with the students' groups, such as Canvas exports for a group set (kept in --out)"
+CLUSTER = "run on Dask workers: a scheduler's address or file (docs/course.md)"
 HUNTS = 10  # for each bug of the gallery
 
 
@@ -79,19 +76,16 @@ def _parser() -> argparse.ArgumentParser:
         if policy:
             added.epilog, added.formatter_class = POLICY, argparse.RawDescriptionHelpFormatter
             added.add_argument("--policy", type=Path, metavar="FILE", help="a TOML file with the keys below")
-            added.add_argument("--with", dest="tests", **repeatable("FILE"), help="a lab test of your own, test_*.py")
+            added.add_argument("--with", dest="tests", **_repeatable("FILE"), help="a lab test of your own, test_*.py")
         return added.add_argument
-
-    def repeatable(metavar: str) -> dict[str, Any]:
-        return {"action": "append", "default": [], "metavar": metavar}
 
     add = command(_grade, "grade submissions", policy=True)
     add("submissions", nargs="+", metavar="SUBMISSION", help="a Python file, a folder, a zip or a tar")
     add("--out", type=Path, required=True, metavar="DIR", help="a folder for the results; name it again to continue")
     _add_common(add)
-    add("--cluster", metavar="ADDRESS", help="run on Dask workers: a scheduler's address or file (docs/course.md)")
-    add("--roster", type=Path, metavar="FILE", help=ROSTER)
-    add("--only", **repeatable("NAME"), help="grade only this submission; repeat for several")
+    add("--cluster", metavar="ADDRESS", help=CLUSTER)
+    _add_class_list(add)
+    add("--only", **_repeatable("NAME"), help="grade only this submission; repeat for several")
     add("--confirm", type=int, metavar="K", help="K more trials of each test, as in earlier releases")
     add("--sandbox", choices=get_args(Kind), help=f"see python -m pydoc labgrade.sandbox ({DEFAULTS.sandbox})")
     add("--timeout", type=float, metavar="S", help="seconds for a trial: of real time, or with --sim of processor time")
@@ -101,8 +95,22 @@ def _parser() -> argparse.ArgumentParser:
     add("--paper", choices=get_args(Paper), help=f"for broken rules of the Raft paper ({DEFAULTS.paper})")
     add("--give-up", type=int, metavar="K", help=f"end a test after K slow failures ({DEFAULTS.give_up}; 0: never)")
     add("--hunt", type=int, metavar="N", help=f"N scenarios for each part with a passed test ({DEFAULTS.hunt})")
-    add("--late", **repeatable("NAME"), help="this submission is late (kept until --on-time)")
-    add("--on-time", **repeatable("NAME"), help="this submission is not late")
+
+    add = command(_regrade, "run all trials of a submission again, and write the results of the class")
+    add("out", type=Path, metavar="OUT", help="the folder with the results")
+    add("names", nargs="+", metavar="NAME", help="as for explain")
+    add("--file", metavar="FILE", help="the file to grade from now on: one of its several Rafts, or another path")
+    _add_processes(add)
+    add("--cluster", metavar="ADDRESS", help=CLUSTER)
+
+    add = command(_remove, "remove a submission from the results, until it changes or `regrade` names it")
+    add("out", type=Path, metavar="OUT", help="the folder with the results")
+    add("names", nargs="+", metavar="NAME", help="as for explain")
+
+    add = command(_assign, "say from which student of the class list a submission is")
+    add("out", type=Path, metavar="OUT", help="the folder with the results")
+    add("name", metavar="NAME", help="the submission")
+    add("student", metavar="STUDENT", help="the student's ID, e-mail address or name")
 
     add = command(_status, "show the progress of a grading that runs or has stopped")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
@@ -121,12 +129,12 @@ def _parser() -> argparse.ArgumentParser:
 
     add = command(_return, "write scores and feedback for students again, without grading")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
-    add("--roster", type=Path, metavar="FILE", help=ROSTER)
+    _add_class_list(add)
 
     add = command(_gallery, "show which broken Rafts the lab's tests catch, and how often")
     _add_common(add)
     add("--real", action="store_const", dest="mode", const="real", help="real threads, instead of virtual time")
-    add("--only", **repeatable("NAME"), help="only this bug, of any part; repeat for several")
+    add("--only", **_repeatable("NAME"), help="only this bug, of any part; repeat for several")
     add("--hunt", action="store_true", help=f"hunt each bug --trials times ({HUNTS}), and show how soon it is found")
 
     add = command(_handout, "make or update the folder that students get, without solutions", policy=True)
@@ -137,6 +145,9 @@ def _parser() -> argparse.ArgumentParser:
 
     add = command(_gradescope, "make Gradescope's autograder (python -m pydoc labgrade.autograder)", policy=True)
     add("file", type=Path, metavar="FILE.zip", help="the file to write")
+    seconds, memory = autograder.SECONDS, autograder.MEMORY
+    add("--seconds", type=_at_least_one, default=seconds, metavar="S", help=f"the container's time limit ({seconds})")
+    add("--memory", type=_at_least_one, default=memory, metavar="MB", help=f"the container's memory ({memory})")
 
     add = command(_classroom, "make a template repository for GitHub that scores each push", policy=True)
     add("folder", type=Path, metavar="DIR", help="a new folder")
@@ -146,10 +157,25 @@ def _parser() -> argparse.ArgumentParser:
 def _add_common(add: Callable[..., Any]) -> None:
     add("-m", dest="parts", metavar="PARTS", help=f"parts of the lab, as for pytest's -m (default: {DEFAULTS.parts})")
     add("--trials", type=_at_least_one, metavar="N", help=f"trials of each test ({DEFAULTS.trials})")
-    add("-n", dest="processes", type=_at_least_one, default=os.cpu_count() or 1, metavar="N", help="processes at once")
+    _add_processes(add)
     add("--seed", type=int, metavar="S", help="seed of the first trial; `grade` draws one, and keeps it in --out")
     add("--sim", action="store_const", dest="mode", const="sim", help="virtual time")
     add("--race", action="store_const", dest="mode", const="race", help="virtual time with the race detector")
+
+
+def _add_processes(add: Callable[..., Any]) -> None:
+    add("-n", dest="processes", type=_at_least_one, default=os.cpu_count() or 1, metavar="N", help="processes at once")
+
+
+def _add_class_list(add: Callable[..., Any]) -> None:
+    add("--roster", type=Path, metavar="FILE", help=ROSTER)
+    add("--groups", type=Path, metavar="FILE", help=GROUPS)
+    add("--late", **_repeatable("NAME"), help="this submission is late (kept until --on-time)")
+    add("--on-time", **_repeatable("NAME"), help="this submission is not late")
+
+
+def _repeatable(metavar: str) -> dict[str, Any]:
+    return {"action": "append", "default": [], "metavar": metavar}
 
 
 def _at_least_one(text: str) -> int:
@@ -174,8 +200,7 @@ def _points(text: str) -> tuple[str, float]:
 def _gallery(options: argparse.Namespace) -> int:
     known = PARTS if options.hunt else ALL_PARTS
     try:
-        selects = Expression.compile(options.parts or (" or ".join(known) if options.only else DEFAULTS.parts))
-        parts = [part for part in known if selects.evaluate(lambda name, /, part=part, **_: name == part)]
+        parts = selected_markers(options.parts or (" or ".join(known) if options.only else DEFAULTS.parts), known)
     except SyntaxError as e:
         raise GradingError(f"-m {options.parts!r}: {e}") from None
     if not parts:
@@ -197,27 +222,34 @@ def _grade(options: argparse.Namespace) -> None:
     if options.seed is None and grading.seed == DEFAULTS.seed:
         grading = replace(grading, seed=seed_of(options.out))
     out = options.out.absolute()
-    course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster))]
-    roster = Roster.read(options.roster) if options.roster else returning.last_roster(out)
-    if roster:
-        score_column(roster, grading.assignment)  # an error comes now, and not after hours
-    submissions, notes = read_class(
-        options.submissions, out, options.only, options.late, options.on_time, course_files, roster
-    )
-    with closing(Batch(submissions, grading, out)) as batch:
-        batch.news += [*notes, *(roster.notes if roster else [])]
-        batch.prepare()
-        if roster:
-            returning.keep_roster(out, roster)
-        print(*batch.news, sep="\n", flush=True)
-        try:
-            run(batch, options.processes, options.cluster)
-        except KeyboardInterrupt:
-            print(f"stopped. The same command goes on with what is left (--out {options.out})", file=sys.stderr)
-            raise
-        summary = [*publish(batch, roster.platform if roster else ""), *returning.return_grades(out, roster)]
-    print("\n".join(summary))
-    print(f"in {options.out}: index.html, grades.csv, grades.json, and a folder for each submission")
+    course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
+    roster = load_roster(out, options.roster, options.groups)
+    found, notes = read_class(options.submissions, out, roster, course_files)
+    submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
+    class_grading.grade_class(Batch(submissions, grading, out), roster, _runner(options), notes)
+
+
+def _regrade(options: argparse.Namespace) -> None:
+    if options.file and len(options.names) > 1:
+        raise GradingError("--file belongs to one submission: name only one")
+    out = options.out.absolute()
+    roster = load_roster(out)
+    stored = {s.name: s for s in (class_grading.find_stored(out, name, roster) for name in options.names)}
+    with disk_errors(out):
+        submissions = [class_grading.examine_again(s, options.file) for s in stored.values()]
+    class_grading.grade_class(Batch(submissions, read_grading(out)[0], out, anew=True), roster, _runner(options))
+
+
+def _runner(options: argparse.Namespace) -> Callable[[Batch], None]:
+    return lambda batch: run(batch, options.processes, options.cluster)
+
+
+def _remove(options: argparse.Namespace) -> None:
+    class_grading.remove(options.out.absolute(), options.names)
+
+
+def _assign(options: argparse.Namespace) -> None:
+    class_grading.assign(options.out.absolute(), options.name, options.student)
 
 
 def _status(options: argparse.Namespace) -> None:
@@ -233,16 +265,16 @@ def _repeat(options: argparse.Namespace) -> None:
 
 
 def _find_name(options: argparse.Namespace) -> str:
-    known = read_submissions(options.out).values()
-    return find(options.name, known, match(known, returning.last_roster(options.out)))
+    known = [s for s in read_submissions(options.out).values() if not s.removed]
+    return find(options.name, known, match(known, load_roster(options.out)))
 
 
 def _return(options: argparse.Namespace) -> None:
-    roster = Roster.read(options.roster) if options.roster else returning.last_roster(options.out)
-    notes = [*roster.notes, *match(read_grades(options.out)[0].values(), roster).notes] if roster else []
-    print("\n".join([*notes, *returning.return_grades(options.out, roster)]))
-    if roster:
-        returning.keep_roster(options.out, roster)
+    out = options.out.absolute()
+    roster = load_roster(out, options.roster, options.groups)
+    known = [s for s in read_submissions(out).values() if not s.removed]
+    marked = apply_options(known, out, roster, NamedInOptions(late=options.late, on_time=options.on_time))
+    class_grading.return_class(out, roster, [s for s in marked if s not in known])
 
 
 def _handout(options: argparse.Namespace) -> None:
@@ -258,7 +290,7 @@ def _handout(options: argparse.Namespace) -> None:
 def _gradescope(options: argparse.Namespace) -> None:
     grading = policy.read(options.policy, tests=options.tests)
     collect(grading)
-    make_zip(options.file, grading)
+    autograder.make_zip(options.file, grading, options.seconds, options.memory)
     print(f"{options.file}: upload it under Configure Autograder")
 
 
@@ -282,4 +314,5 @@ def _run_command() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(_run_command())
+    with stopping_on_signals():
+        sys.exit(_run_command())

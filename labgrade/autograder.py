@@ -14,8 +14,8 @@ If some tests hang, the others still run: each trial in virtual time has a share
 test must pass, the test ends with the first one that hangs. Trials in real time run side by side, because they mostly
 wait. Containers rarely allow namespaces, so the sandbox is usually `user` (labgrade.sandbox).
 
-For a container with other limits, set AUTOGRADER_SECONDS (600) and AUTOGRADER_MEMORY (768, in MB). AUTOGRADER_ROOT
-(/autograder) lets you try the autograder elsewhere.
+For a container with other limits, pass them to `make_zip`. The environment variables AUTOGRADER_SECONDS and
+AUTOGRADER_MEMORY (in MB) take precedence, and AUTOGRADER_ROOT (/autograder) lets you try the autograder elsewhere.
 """
 
 from __future__ import annotations
@@ -23,12 +23,10 @@ from __future__ import annotations
 import json
 import os
 import sys
-import tempfile
 import time
 import zipfile
 from contextlib import closing
 from dataclasses import asdict, replace
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -37,11 +35,12 @@ import msgspec
 from labgrade import handout, submissions
 from labgrade.batch import Batch
 from labgrade.block_runner import Runner
+from labgrade.graded_tests import collect
 from labgrade.grades_folder import replace_file
+from labgrade.lateness import is_late_on_gradescope
 from labgrade.policy import Grading, GradingError
-from labgrade.process import collect
 from labgrade.publish import publish
-from labgrade.safe_copy import scratch_folder
+from labgrade.scratch import scratch_folder, stopping_on_signals
 
 SECONDS, MEMORY = 600, 768  # Gradescope's defaults, in s and MB
 RESERVE = 0.07  # share of the time for starting and for writing results,
@@ -50,12 +49,12 @@ GRADER = 128  # MB for the grader itself
 SIDE_BY_SIDE = 2  # trials in real time at once
 
 
-def make_zip(file: Path, grading: Grading) -> None:
-    """Write the autograder's zip. Raises GradingError."""
+def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
+    """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
     tests = [Path(name) for name in dict.fromkeys(grading.tests)]
     try:
-        with tempfile.TemporaryDirectory(prefix="labgrade-") as scratch:
-            lab = Path(scratch) / "lab"
+        with scratch_folder() as scratch:
+            lab = scratch / "lab"
             handout.write_autograder(lab)
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
                 for name in ("setup.sh", "run_autograder"):
@@ -64,6 +63,7 @@ def make_zip(file: Path, grading: Grading) -> None:
                     whole.writestr(runnable, (handout.TEMPLATES / name).read_bytes())
                 policy = asdict(replace(grading, tests=[test.name for test in tests]))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
+                whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
                 for test in tests:
                     whole.write(test, f"course/{test.name}")
                 for path in sorted(path for path in lab.rglob("*") if path.is_file()):
@@ -89,8 +89,9 @@ def main(root: Path) -> int:
 
 
 def _graded(root: Path, began: float) -> dict[str, Any]:
-    seconds = int(os.environ.get("AUTOGRADER_SECONDS", SECONDS))
-    memory = int(os.environ.get("AUTOGRADER_MEMORY", MEMORY))
+    container = json.loads((root / "source/course/container.json").read_text())
+    seconds = int(os.environ.get("AUTOGRADER_SECONDS", container["seconds"]))
+    memory = int(os.environ.get("AUTOGRADER_MEMORY", container["memory"]))
     end = began + seconds - max(seconds * RESERVE, MIN_RESERVE)
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
     policy = replace(policy, tests=[str(root / "source/course" / name) for name in policy.tests])
@@ -98,7 +99,7 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     at_once = 1 if policy.virtual("trials") else SIDE_BY_SIDE
     policy = replace(policy, memory=min(policy.memory, rest), memory_in_all=rest // at_once)
     (submission,) = submissions.look([root / "submission"])
-    submission = replace(submission, late=_is_late(root / "submission_metadata.json"))
+    submission = replace(submission, late=is_late_on_gradescope(root / "submission_metadata.json"))
     tests = collect(policy)
     if policy.virtual("trials"):
         # Processor time: on half a processor, four tests may hang, and a slow Raft can still pass.
@@ -113,17 +114,6 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
         return dict(json.loads((out / submission.name / "results.json").read_text()))
 
 
-def _is_late(file: Path) -> bool:
-    """Return whether the submission came after the due date, or after the latest extension of its students."""
-    try:
-        metadata = json.loads(file.read_text())
-        own = [user.get("assignment", {}).get("due_date") for user in metadata.get("users", [])]
-        due = [datetime.fromisoformat(date) for date in own if date]
-        due = due or [datetime.fromisoformat(metadata["assignment"]["due_date"])]
-        return datetime.fromisoformat(metadata["created_at"]) > max(due)
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):  # without a date, it is in time
-        return False
-
-
 if __name__ == "__main__":  # run_autograder starts it
-    sys.exit(main(Path(sys.argv[1]).absolute()))
+    with stopping_on_signals():
+        sys.exit(main(Path(sys.argv[1]).absolute()))

@@ -2,9 +2,8 @@
 
 There are two stages, one after the other for the whole class:
 
-1. `trials`: N trials of each test. Each server runs in a process of its own, and a judge runs the test from outside. In
-   real time, a trial with the cause `load` does not count, because the machine was too busy to judge it. It runs again
-   up to AGAIN times, from the second time on without other trials beside it.
+1. `trials`: N trials of each test. Each server runs in a process of its own, and a judge runs the test from outside.
+   Trials for which the machine was too busy run again (labgrade.busy_machine_retries).
 2. `hunt`, if the policy asks for it: a hunt (labrun.hunt) in each part in which the submission has earned points. It
    can only take points away, or give a human something to look at.
 
@@ -30,20 +29,22 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.block_runner import Runner
+from labgrade.busy_machine_retries import run_with_retries
 from labgrade.cluster import Cluster
 from labgrade.graded import STAGES, Block, Graded
+from labgrade.graded_tests import collect
 from labgrade.grades_folder import GradesFolder, disk_errors
 from labgrade.policy import Grading
-from labgrade.process import Processes, collect
+from labgrade.process import Processes
 from labgrade.protocol import Key, Stage
 from labgrade.submissions import Submission
+from labgrade.trial_counts import count_trials, trials_wanted
 from labrun.settings import PARTS
 from labrun.version import lab_version
 
 POLL = 0.5  # s between two updates of the progress line while no block ends
 BLOCK = 200  # virtual trials of each test that one process runs
 MAX_THREADS = 10_000  # one for each running block; a thread starts when it is needed
-AGAIN = 5  # times that a trial runs again because its machine was too busy to judge it, or was lost
 
 
 class Counts(NamedTuple):
@@ -58,9 +59,9 @@ Engine = Runner | Cluster
 
 
 class Batch:
-    """The grading of some submissions into the folder `out`."""
+    """The grading of some submissions into the folder `out`. With `anew`, their earlier results do not count."""
 
-    def __init__(self, submissions: Sequence[Submission], grading: Grading, out: Path) -> None:
+    def __init__(self, submissions: Sequence[Submission], grading: Grading, out: Path, anew: bool = False) -> None:
         self.submissions = submissions
         self.grading = grading
         self.out = out
@@ -71,16 +72,14 @@ class Batch:
         self.stage: Stage = STAGES[0]  # the current one
         self.current: list[str] = []  # names of the submissions whose trials are running
         self.out_of_time = False  # there was no time for some trials
-        self._folder = GradesFolder(out)
+        self._folder = GradesFolder(out, anew)
 
     def prepare(self, tests: Sequence[str] = ()) -> None:
         """Begin, or go on where an earlier start of this grading has stopped.
 
         `tests` are the names of the grading's tests, if they are known. Raises GradingError.
         """
-        self.tests = list(tests) or collect(self.grading)
-        with disk_errors(self.out):
-            self.graded, self.others = self._folder.begin(self.submissions, self.grading, self.tests)
+        self.read_results(tests or collect(self.grading))
         if older := {graded.lab for graded in self.graded if self.left(graded, "trials")} - {"", lab_version()}:
             self.news.append(
                 f"earlier trials were judged by lab {min(older)}, and new ones are judged by lab {lab_version()}: for "
@@ -89,20 +88,33 @@ class Batch:
         self.processes = Processes(self.grading, self.out)
         self.news += [*self._folder.news, self.processes.line]
 
+    def read_results(self, tests: Sequence[str]) -> None:
+        """Lock the folder, and count the trials that it has. Raises GradingError."""
+        self.tests = list(tests)
+        with disk_errors(self.out):
+            self.graded, self.others = self._folder.begin(self.submissions, self.grading, self.tests)
+
+    @property
+    def everybody(self) -> list[Graded]:
+        """All submissions with results in `out`, by name."""
+        return sorted([*self.graded, *self.others], key=lambda graded: graded.name)
+
     def close(self) -> None:
         """Let another grading begin in `out`."""
         self._folder.close()
 
     def left(self, graded: Graded, stage: Stage) -> list[Key]:
         """The trials of a stage that have no record: first trial 0 of each test, then trial 1 of each, and so on."""
-        if graded.trouble or graded.former:
+        if graded.trouble:
             return []
-        g, tests, trials = self.grading, self.tests, self.grading.all_trials
+        g = self.grading
         if stage == "hunt":  # once in each part where it could cost points
-            tally = graded.tally["trials"]
-            parts = {test[-2:] for test in tests if g.hunt and g.scoring.share(tally.of(test, trials)) > 0}
-            tests, trials = [f"TestHunt{part}" for part in PARTS if part in parts], 1
-        return [key for k in range(trials) for test in tests if (key := Key(test, k)) not in graded.tally[stage]]
+            parts = {test[-2:] for test in self.tests if g.hunt and count_trials(graded, test, g).share > 0}
+            wanted = {f"TestHunt{part}": 1 for part in PARTS if part in parts}
+        else:
+            wanted = {test: trials_wanted(graded, test, g) for test in self.tests}
+        keys = (Key(test, k) for k in range(max(wanted.values(), default=0)) for test in wanted if k < wanted[test])
+        return [key for key in keys if key not in graded.tally[stage]]
 
     @property
     def stopped(self) -> str:
@@ -128,7 +140,8 @@ class Batch:
         """
         virtual = self.grading.virtual(stage)
         size = BLOCK if virtual else 1
-        for first in range(0, self.grading.all_trials, size):
+        most = self.grading.all_trials + max((graded.former_confirm for graded in self.graded), default=0)
+        for first in range(0, most, size):
             for graded in self.graded:
                 trials = [key for key in self.left(graded, stage) if first <= key.trial < first + size]
                 if not virtual and len(self.graded) == 1:
@@ -147,20 +160,20 @@ class Batch:
         with disk_errors(self.out), ThreadPoolExecutor(MAX_THREADS) as pool:
             try:
                 for self.stage in stages:
-                    for again in range(AGAIN + 1):
-                        if self.out_of_time or not self._run_stage(engine, pool, again, progress, until):
-                            break
+                    run_with_retries(lambda retry: self._run_stage(engine, pool, retry, progress, until))
             except BaseException:
                 engine.stop()
                 raise
 
     def _run_stage(
-        self, engine: Engine, pool: ThreadPoolExecutor, again: int, progress: Callable[[], None], until: float
+        self, engine: Engine, pool: ThreadPoolExecutor, retry: int, progress: Callable[[], None], until: float
     ) -> bool:
-        """Run the trials of the stage that have no record. Return False if there were none: it is complete."""
+        """Run the trials of the stage that have no record. Return False if there were none, or no time is left."""
+        if self.out_of_time:
+            return False
         blocks, running, found_any = self._blocks(self.stage), dict[Future[None], Block](), False
         while True:
-            for block in itertools.islice(blocks, max(0, engine.max_blocks(self.stage, again) - len(running))):
+            for block in itertools.islice(blocks, max(0, engine.max_blocks(self.stage, retry) - len(running))):
                 running[pool.submit(engine.run, block)] = block
                 found_any = True
             if not running:

@@ -4,35 +4,38 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from labgrade.archives import kind_by_name, names_in_zip
-from labgrade.export_names import names_a_person, parse_name, shown, without_suffix
+from labgrade.export_names import parse_name, shown, without_suffix
 from labgrade.grades_folder import RESERVED, disk_errors, read_submissions
+from labgrade.lateness import is_late
 from labgrade.policy import GradingError
-from labgrade.returning import RETURNED
+from labgrade.resubmissions import continued, is_older_attempt, with_known_names
 from labgrade.roster import Roster
 from labgrade.safe_copy import is_ignored, listed
 from labgrade.students import Matches, find, match
 from labgrade.submissions import Submission, look
 
 
-def read_class(
-    paths: Sequence[str],
-    out: Path,
-    only: Sequence[str] = (),
-    late: Sequence[str] = (),
-    on_time: Sequence[str] = (),
-    others: Sequence[Path] = (),
-    roster: Roster | None = None,
-) -> tuple[list[Submission], list[str]]:
-    """Examine the submissions that a command line names. Those that `out` knows keep their names.
+class NamedInOptions(NamedTuple):
+    """The submissions that options name, as labgrade.students.find allows."""
 
-    `only` are the submissions to grade, all if empty. `late` and `on_time` are submissions that count as late or not,
-    whatever the class list and their files' names say. All are named as labgrade.students.find allows. `others` are
-    files of the course that may lie among the submissions. Returns the submissions, and notes. Raises GradingError.
+    only: Sequence[str] = ()
+    late: Sequence[str] = ()
+    on_time: Sequence[str] = ()
+
+
+def read_class(
+    paths: Sequence[str], out: Path, roster: Roster | None = None, others: Sequence[Path] = ()
+) -> tuple[list[Submission], list[str]]:
+    """Examine the submissions that a command line names. Those that `out` knows keep their names and decisions.
+
+    `others` are files of the course that may lie among the submissions. Returns the submissions to grade, and notes.
+    Raises GradingError.
     """
     if missing := [path for path in paths if not os.path.lexists(path)]:
         raise GradingError(f"there is no file or folder {listed(missing)}: check the paths. Nothing was graded")
@@ -41,78 +44,49 @@ def read_class(
         raise GradingError(f"there is no submission to grade: {notes[0]}")
     earlier = read_submissions(out)
     with disk_errors(out):
-        found = look(selected, reserved=(*RESERVED, *RETURNED, *earlier))
-    first = found[0]
-    if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
-        doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"
-        found = [replace(first, doubts=(*first.doubts, doubt))]
-    found = _with_known_names(found, earlier, roster)
-    rest = [s for name, s in earlier.items() if name not in {s.name for s in found}]
-    matches = match([*found, *rest], roster)
-    only, late, on_time = ([find(text, found, matches) for text in texts] for texts in (only, late, on_time))
+        found = look(selected, reserved=(*RESERVED, *earlier))
+        first = found[0]
+        if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
+            doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"
+            found = [replace(first, doubts=(*first.doubts, doubt))]
+        found = [continued(s, earlier.get(s.name)) for s in with_known_names(found, earlier, roster)]
+    if older := [s.name for s in found if s.name in earlier and is_older_attempt(s, earlier[s.name], out)]:
+        notes.append(f"left out, because a later attempt has been graded: {listed(older)} (see `regrade --file`)")
+    if removed := [s.name for s in found if s.removed]:
+        notes.append(f"left out, because of `remove`: {listed(removed)}")
+    found = [s for s in found if s.name not in (*older, *removed)]
+    matches = match(_with_stored(found, earlier), roster)
+    notes += [f"{new} replaces {old}, which is older or whose file is gone" for old, new in matches.replaced.items()]
+    return [with_facts(s, matches) for s in found if s.name not in matches.replaced], notes
+
+
+def apply_options(
+    found: Sequence[Submission], out: Path, roster: Roster | None, options: NamedInOptions
+) -> list[Submission]:
+    """Select the submissions of `--only`, and mark those of `--late` and `--on-time`. Raises GradingError."""
+    matches = match(_with_stored(found, read_submissions(out)), roster)
+    only, late, on_time = ([find(text, found, matches) for text in texts] for texts in options)
     if both := set(late) & set(on_time):
         raise GradingError(f"--late {min(both)} and --on-time {min(both)} contradict each other")
-    decided = {name: s.late for name, s in earlier.items() if s.decided}
-    decided |= dict.fromkeys(late, True) | dict.fromkeys(on_time, False)
-    found = [_with_facts(s, matches, decided) for s in found]
-    graded = [s for s in found if not only or s.name in only]
-    for option, asked, among in (("--only", only, found), ("--late", late, graded), ("--on-time", on_time, graded)):
+    selected = [s for s in found if not only or s.name in only]
+    for option, asked, among in (("--only", only, found), ("--late", late, selected), ("--on-time", on_time, selected)):
         if unknown := set(asked) - {s.name for s in among}:
             raise GradingError(f"{option} {min(unknown)}: the submissions are {', '.join(s.name for s in among)}")
-    return graded, [*notes, *matches.notes]
+    return [replace(s, late=s.name in late, decided=True) if s.name in (*late, *on_time) else s for s in selected]
 
 
-def _with_known_names(
-    found: Sequence[Submission], earlier: Mapping[str, Submission], roster: Roster | None
-) -> list[Submission]:
-    """Submissions with results keep their names.
-
-    The class list tells that files with other names are the same student's. A file may also replace the file of another
-    group member if that file is gone. Exported files do not, because a platform names a group's file after the group.
-    """
-    known_names = [_earlier_name(s, earlier.values()) for s in found]
-    now, before = match(found, roster), match(earlier.values(), roster)
-    own = now.have_own & before.have_own
-    gone = {name for name, s in earlier.items() if not s.platform and not s.path.exists()}
-    for number, s in enumerate(found):
-        people = [student.who for student in now.students.get(s.name, ())]
-        theirs = [name for who in people for name in before.submissions[who] if who in own or name in gone]
-        known_names[number] = known_names[number] or next((name for name in theirs if name not in known_names), "")
-    named: list[Submission] = []
-    for s, known in zip(found, known_names, strict=True):
-        is_free = known and known not in (other.name for other in named)
-        named.append(replace(s, name=known) if is_free else s)
-    return named
-
-
-def _earlier_name(s: Submission, earlier: Collection[Submission]) -> str:
-    """The name under which the grades folder has results of a submission; "" if there are none."""
-    known = [one for one in earlier if one.who == s.who]
-    if not known and s.platform == "moodle":  # the name changes when an anonymous grading ends
-        known = [one for one in earlier if (one.platform, one.id) == ("moodle", s.id)]
-    if not known and not s.platform:  # the submissions may have been moved
-        moved = [one for one in earlier if not one.platform and _file_of(one) == _file_of(s)]
-        known = [one for one in moved if not one.path.exists() or one.path.samefile(s.path)]
-    return min(known, key=lambda one: one.digest != s.digest).name if known else ""
-
-
-def _file_of(submission: Submission) -> str:
-    """The file's name. If many students may use this name, as with raft.py, the folder's name comes before it."""
-    path = submission.path
-    return path.name if names_a_person(path.stem) else f"{path.parent.name}/{path.name}"
-
-
-def _with_facts(s: Submission, matches: Matches, decided: Mapping[str, bool]) -> Submission:
-    """Add whether a submission is late: by a person's decision, the class list or its file's name.
-
-    A submission that did not come from a platform also gets the names and IDs of its students in the class list.
-    """
-    s = replace(s, late=decided.get(s.name, matches.is_late(s)), decided=s.name in decided)
-    students = matches.students.get(s.name)
-    if s.platform or not students:
+def with_facts(s: Submission, matches: Matches) -> Submission:
+    """Add whether a submission is late. One that did not come from a platform also gets its students' names and IDs."""
+    students = matches.students.get(s.name, ())
+    s = replace(s, late=is_late(s, students), replaced_by=matches.replaced.get(s.name, s.replaced_by))
+    if s.platform:
         return s
-    ids = [id for student in students for id in student.ids[:1]]
-    return replace(s, student=", ".join(student.label for student in students), id=", ".join(ids))
+    return replace(s, student=matches.names(s.name), id=", ".join(id for x in students for id in x.ids[:1]))
+
+
+def _with_stored(found: Sequence[Submission], stored: Mapping[str, Submission]) -> list[Submission]:
+    """All submissions of the class: those that were found now, and the others in the grades folder."""
+    return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.removed]
 
 
 def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tuple[list[Path], list[str]]:

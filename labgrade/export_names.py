@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import os
 import re
@@ -18,9 +19,10 @@ RESERVED = re.compile(r"(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³])(
 GENERAL = {"raft", "myraft", "solution", "submission", "main", "lab"}  # names of files that name nobody
 
 # "Jane Doe_1234567_assignsubmission_file_raft.py"; a student's folder has nothing after "file" or "file_".
-# The first number counts, because everything after it is the student's own choice.
+# The first number counts, because everything after it is the student's own choice. In a group assignment the name and
+# the number are the group's, and "Default group" has no number.
 MOODLE = re.compile(
-    r"(?P<student>[^.].*?)_(?P<id>\d+)_assignsubmission_(?:file|(?P<text>onlinetext))(?:_(?P<file>.*))?", re.DOTALL
+    r"(?P<student>[^.].*?)(?:_(?P<id>\d+))?_assignsubmission_(?:file|(?P<text>onlinetext))(?:_(?P<file>.*))?", re.DOTALL
 )
 # "doejane_LATE_12345_67890_raft.zip": the student (or a group, such as "team_12"), whether it is late, the user's ID,
 # the attachment's ID, and the student's name for the file. Each upload has a new attachment ID, of at least four
@@ -38,7 +40,7 @@ class ExportName(NamedTuple):
     """The facts in the name of an exported file. Any other name is the file's own, and says nothing else."""
 
     student: str
-    id: str  # digits, or "anon_Ab3xY" from an anonymous assignment in Canvas
+    id: str  # digits, "anon_Ab3xY" from an anonymous assignment in Canvas, or "" for Moodle's default group
     late: bool
     file: str  # the student's own name for it
     platform: str = ""  # "moodle" or "canvas"
@@ -51,10 +53,12 @@ class ExportName(NamedTuple):
         return (self.platform, self.id, self.student) if self.platform else None
 
 
+@functools.cache
 def parse_name(text: str) -> ExportName:
     text = unicodedata.normalize("NFC", text)
     if found := MOODLE.fullmatch(text):
-        return ExportName(found["student"], found["id"], False, found["file"] or "", "moodle", text=bool(found["text"]))
+        number, file = found["id"] or "", found["file"] or ""
+        return ExportName(found["student"], number, False, file, "moodle", text=bool(found["text"]))
     if found := CANVAS_ANONYMOUS.fullmatch(text):
         return ExportName("", found["id"], bool(found["late"]), found["file"], "canvas", int(found["upload"]))
     if (found := CANVAS.fullmatch(text)) and re.search(r"[^\W\d_]", found["student"]):
@@ -63,9 +67,20 @@ def parse_name(text: str) -> ExportName:
     return ExportName("", "", False, text)
 
 
+def own_name(path: Path) -> str:
+    """The student's name for a file. Canvas renames a student's second raft.py to raft-1.py, which this undoes."""
+    name = parse_name(path.name)
+    return re.sub(r"-\d+(?=(\.\w+)*$)", "", name.file) if name.platform == "canvas" else name.file
+
+
 def shown(text: str) -> str:
     """A file name for a message, in one line of at most 100 characters."""
     return sanitize.shown(text, 100).replace("\n", "\\n")
+
+
+def shown_path(path: Path) -> str:
+    """A path of the user's own for a message: relative, if it lies in the current folder."""
+    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
 
 
 def safe_name(text: str) -> str:
@@ -109,14 +124,20 @@ def group_files(paths: Sequence[Path]) -> list[tuple[ExportName, list[Path]]]:
     grouped = []
     for files in found.values():
         names = {path: parse_name(path.name) for path in files}
-        uploads = {path.name: name.upload for path, name in names.items()}
-        if any(uploads.values()) and len(set(uploads.values())) < len(uploads):
+        uploads = {(name.upload, name.file) for name in names.values() if name.upload}
+        if len(dict(uploads)) < len(uploads):
             # Canvas numbers each file, so these only look like names from Canvas
             grouped += [(ExportName("", "", False, path.name), [path]) for path in sorted(files & given)]
         else:
-            in_order = sorted(files, key=lambda path: (not names[path].text, names[path].upload, path))
+            in_order = sorted(files, key=_order_of_arrival)
             grouped.append((names[in_order[-1]], in_order))
     return grouped
+
+
+def _order_of_arrival(path: Path) -> tuple[bool, int, bool, Path]:
+    """A key that sorts a student's newest file last. After an extension, Canvas exports a file again without LATE."""
+    name = parse_name(path.name)
+    return not name.text, name.upload, not name.late, path
 
 
 def result_names(grouped: Sequence[tuple[ExportName, Sequence[Path]]], reserved: Iterable[str]) -> list[str]:

@@ -1,42 +1,41 @@
-"""Scores for other systems: CSV files for Moodle and Canvas, and Gradescope's results.json.
+"""CSV files with scores to upload: `scores.csv` for a class list, or else `moodle.csv` and `canvas.csv`.
+
+A platform imports every cell that it understands, and an empty one clears a grade or a comment. So these files have
+only the columns that identify students and this assignment's score, and only the students who have a score.
 
 `moodle.csv` is an offline grading worksheet for an assignment's "Upload grading worksheet". Moodle needs the columns
 `Identifier`, `Grade` and `Last modified (grade)`, and expects their names in the language of the person who uploads the
 file (mod/assign/feedback/offline/importgradeslib.php). The identifier is "Participant 1234", with the number from the
 names of exported files. In a group assignment this is the group's number, which the import does not know. A dash as the
-time means that there is no grade yet. Moodle skips a grade above the assignment's maximum, and reads the feedback as
-HTML.
+time means that there is no grade yet. Moodle skips a grade above the assignment's maximum.
 
 `canvas.csv` is for the Gradebook's "Import". Its columns are `Student`, `ID`, `SIS User ID`, `SIS Login ID`, `Section`
 and the assignment's name, if possible with its number in parentheses. The second row begins with `Points Possible`
 (lib/gradebook_importer.rb). Canvas finds a student by `ID`, the first number in the names of exported files. The names
 of anonymous submissions have no such number.
 
-`scores.csv` is a copy of the class list with the scores, in the same encoding and with the same columns.
-
-Gradescope's results.json: https://gradescope-autograders.readthedocs.io/en/latest/specs/.
+`scores.csv` has the encoding, the separator and the titles of the class list.
 """
 
 from __future__ import annotations
 
 import csv
-import html
 import io
-import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
 
-from labgrade.grade_texts import describe_submission, describe_test, first_failure
-from labgrade.grades import Grade, is_finished
+from labgrade.grades import Grade
 from labgrade.grades_folder import replace_file
-from labgrade.policy import Grading, GradingError
-from labgrade.roster import Roster
+from labgrade.policy import Grading
+from labgrade.roster import Roster, Student
+from labgrade.roster_columns import IDENTIFYING
+from labgrade.score_column import ScoreColumn, scaled
 from labgrade.students import Matches
 
-MOODLE = ("Identifier", "Full name", "Grade", "Last modified (grade)", "Feedback comments")
+MOODLE = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 CANVAS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
+MOODLE_TIME = re.compile(r"-|.{0,40}\d{4}.{0,30}\d:\d\d.{0,10}")  # "Friday, 18 December 2026, 9:15 PM", or none
 
 
 def write_csv(file: Path, header: Sequence[str], rows: Iterable[Iterable[object]], encoding: str = "utf-8") -> None:
@@ -59,139 +58,89 @@ def without_formula(text: str) -> str:
 
 
 def write_moodle(file: Path, grades: Sequence[Grade]) -> list[str]:
-    """Write the grades of submissions from Moodle, if there are any. Return what to do there. Raises OSError."""
-    exported = [g for g in grades if g.platform == "moodle" and is_finished(g)]
-    if not exported:
+    """Write the grades of submissions from Moodle, or remove the file. Return what to do there. Raises OSError."""
+    if not grades:
         file.unlink(missing_ok=True)
         return []
-    feedback = [html.escape(g.reason or first_failure(g), quote=False) for g in exported]
-    rows = [[f"Participant {g.id}", g.student, g.score, "-", f] for g, f in zip(exported, feedback, strict=True)]
-    write_csv(file, MOODLE, rows)
+    write_csv(file, MOODLE, [[f"Participant {g.id}", g.student, _score(g), "-"] for g in grades])
     return [
-        f"moodle.csv: before the upload, set your language in Moodle to English, and the assignment's maximum grade to "
-        f"{exported[0].max_score:g}. For a group assignment, pass the grading worksheet with --roster, and upload "
-        "scores.csv instead: this file has the groups' numbers, which may be other students' numbers, and so has "
-        "feedback.zip without the worksheet"
+        f"upload {file}: set your language in Moodle to English first, and the assignment's maximum grade to "
+        f"{_max_score(grades[0]):g}. For a group assignment, pass the grading worksheet with --roster instead: this "
+        "file would have the groups' numbers, which may be other students' numbers"
     ]
 
 
 def write_canvas(file: Path, grades: Sequence[Grade], grading: Grading) -> list[str]:
-    """Write the grades of submissions from Canvas, if there are any. Return what to do there. Raises OSError."""
-    exported = [g for g in grades if g.platform == "canvas" and is_finished(g)]
-    named = [g for g in exported if g.id.isdigit()]
+    """Write the grades of submissions from Canvas, or remove the file. Return what to do there. Raises OSError."""
+    named, advice = [g for g in grades if g.id.isdigit()], []
     if named:
-        points = ["    Points Possible", "", "", "", "", named[0].max_score]
-        header = [*CANVAS, grading.assignment or f"Raft lab {grading.parts}"]
-        write_csv(file, header, [points, *([g.student, g.id, "", "", "", g.score] for g in named)])
+        points = ["    Points Possible", "", "", "", "", _max_score(named[0])]
+        header = [*CANVAS, grading.assignment or f"Raft lab {grading.parts}".strip()]
+        write_csv(file, header, [points, *([g.student, g.id, "", "", "", _score(g)] for g in named)])
+        advice.append(f"upload {file} to Canvas. For a group assignment, pass --roster and --groups instead")
     else:
         file.unlink(missing_ok=True)
-    if anonymous := len(exported) - len(named):
-        return [f"Canvas cannot import grades of anonymous submissions: enter {anonymous} from grades.csv by hand"]
-    return []
+    if anonymous := len(grades) - len(named):
+        advice.append(
+            f"Canvas cannot import grades of anonymous submissions: enter {anonymous} from grades.csv by hand"
+        )
+    return advice
 
 
-def score_column(roster: Roster, assignment: str) -> int:
-    """The column of a class list for the scores. It is new if there is none.
-
-    Raises GradingError if none is called `assignment`, and there are several, or the platform needs another one.
-    """
-    header = [cell.strip() for cell in roster.rows[roster.header]]
-    columns = [
-        c
-        for c, name in enumerate(header)
-        if (re.search(r"\(\d+\)$", name) if roster.platform == "canvas" else roster.columns.get(c) == "grade")
-    ]
-    if assignment and assignment in header:
-        return header.index(assignment)
-    if len(columns) > 1 or (roster.platform and not columns):
-        names = ", ".join(repr(header[c]) for c in columns or range(len(header)))
-        raise GradingError(f"{roster.file}: set `assignment` in the policy to the column for the scores: {names}")
-    return columns[0] if columns else max(map(len, roster.rows))
+def _score(g: Grade) -> float:
+    return scaled(g.score, g.max_score, g.max_in_class_list)
 
 
-def write_scores(
-    file: Path, roster: Roster, matches: Matches, grades: Mapping[str, Grade], assignment: str
-) -> list[str]:
-    """Write a copy of the class list with the scores. Return what is left to do by hand. Raises OSError.
+def _max_score(g: Grade) -> float:
+    return g.max_in_class_list or g.max_score
 
-    A student without a submission keeps the cell as it is, and so does one who is excused.
-    """
-    column, advice = score_column(roster, assignment), []
-    rows = [[*map(without_formula, row)] for row in roster.rows]
-    if column >= len(rows[roster.header]):
-        rows[roster.header] += [""] * (column - len(rows[roster.header])) + [assignment or "Score"]
+
+def scores_of_students(
+    roster: Roster, column: ScoreColumn, matches: Matches, grades: Mapping[str, Grade]
+) -> tuple[dict[Student, str], list[str]]:
+    """The cell of each student who has a score, and what is left to do by hand. `grades` are those to upload."""
+    cells, advice = {}, []
     for student in roster.students:
-        row = rows[student.row]
-        row += [""] * (column + 1 - len(row))
-        if row[column] in ("EX", "N/A"):
-            continue
         names = matches.submissions[student.who]
         found = [grades[name] for name in names if name in grades]
-        if len({g.score for g in found}) > 1:
-            whose = ", ".join(g.name for g in found)
+        if not found or column.is_excused(student):
+            continue
+        if len(found) < len(names) or len({g.score for g in found}) > 1:
+            advice.append(f"{student.label_with_row} has no score yet: it may be that of {' or '.join(names)}")
+            continue
+        try:
+            cells[student] = column.cell(student, found[0].score, found[0].max_score)
+        except ValueError as e:
             advice.append(
-                f"enter the score of {student.label} (row {student.row + 1}) by hand: it may be that of {whose}"
+                f"{roster.file}: {e}, so scores are missing: write it like 100, and pass the list to `return`"
             )
-        elif found and len(found) == len(names):  # otherwise the missing one may count
-            beside = row[column + 1 : column + 2] if roster.platform == "moodle" else []
-            maximums = [*roster.points_possible[column : column + 1], *roster.cells(student.row, "max"), *beside]
-            maximum = next(iter(maximums), "")
-            try:
-                row[column] = _scaled(found[0], maximum, roster)
-            except ValueError:
-                problem = f"{roster.file}: {maximum!r} is no maximum score, so scores are missing"
-                advice.append(f"{problem}: write it like 100, and pass the list to `return`")
+    return cells, list(dict.fromkeys(advice))
+
+
+def write_scores(file: Path, roster: Roster, column: ScoreColumn, cells: Mapping[Student, str]) -> None:
+    """Write the scores in the form of the class list. Raises OSError."""
+    kept = sorted({*_identifying_columns(roster), column.index})
+    scores = {roster.header: column.title} | {student.row: cell for student, cell in cells.items()}
+    rows = [[score if c == column.index else roster.cell(row, c) for c in kept] for row, score in scores.items()]
+    if roster.points_possible:
+        rows.insert(1, ["".join(roster.points_possible[c : c + 1]) for c in kept])
     text = io.StringIO(newline="")
-    csv.writer(text, delimiter=roster.separator, lineterminator=roster.newline).writerows(rows)
+    writer = csv.writer(text, delimiter=roster.separator, lineterminator=roster.newline)
+    writer.writerows(map(without_formula, row) for row in rows)
     replace_file(file, roster.mark + text.getvalue().encode(roster.encoding, errors="replace"))
-    return list(dict.fromkeys(advice))
 
 
-def _scaled(g: Grade, maximum: str, roster: Roster) -> str:
-    """A score on the scale of the class list, with a decimal comma if the class list has one.
-
-    Moodle and Canvas never separate thousands, so "100,000" is 100 with three decimals there. In any other list "1,000"
-    is 1000, and so is "1.000" if semicolons separate the columns, as in countries with a decimal comma.
-
-    Raises ValueError if `maximum` is neither empty nor a positive number.
-    """
-    comma = roster.separator == ";"
-    if not roster.platform:
-        separators = "[.,]" if comma else ","
-        maximum = re.sub(rf"(?<!^0){separators}(?=\d{{3}}(?!\d))", "", maximum)  # "0,500" has decimals
-    score = g.score
-    if maximum:
-        points = float(maximum.replace(",", "."))
-        if not 0 < points < math.inf:  # nor is "nan"
-            raise ValueError(maximum)
-        score *= points / (g.max_score or 1)
-    text = f"{round(score, 2):g}"
-    return text.replace(".", ",") if "," in maximum or ("." not in maximum and comma) else text
-
-
-def gradescope(g: Grade, rule: str) -> dict[str, Any]:
-    """The useful fields of Gradescope's specification. The autograder adds the execution time."""
-    tests = [
-        {
-            "name": t.test,
-            "number": str(number),
-            "score": t.score,
-            "max_score": t.max_score,
-            "status": "passed" if t.score == t.max_score else "failed",
-            "output": "\n".join(describe_test(t, rule)),
-            "output_format": "text",
-            "tags": sorted({f.cause for f in t.failures if f.cause}),
-            "visibility": "visible",
-            "extra_data": {"seeds": sorted({seed for f in t.failures for seed in f.seeds})[:100]},
-        }
-        for number, t in enumerate(g.tests, 1)
+def _identifying_columns(roster: Roster) -> list[int]:
+    """The columns that identify students, and the others that the platform's import requires."""
+    columns = [c for c, kind in roster.columns.items() if kind in (*IDENTIFYING, "required")]
+    if roster.platform != "moodle":
+        return columns
+    # "Last modified (grade)" has another title in each language
+    grade_titles = tuple(f"({roster.titles[c].lower()})" for c, kind in roster.columns.items() if kind == "grade")
+    by_title = [c for c, title in enumerate(roster.titles) if title.lower().endswith(grade_titles)]
+    by_content = [
+        c
+        for c in range(len(roster.titles))
+        if all(MOODLE_TIME.fullmatch(roster.cell(x.row, c)) for x in roster.students)
     ]
-    return {
-        "score": g.score,
-        "output": g.reason or "\n".join([f"{g.score:g} of {g.max_score:g} points", *describe_submission(g)]),
-        "output_format": "text",
-        "visibility": "visible",
-        "stdout_visibility": "hidden",
-        "tests": tests,
-        "extra_data": {"lab": g.lab, "digest": g.digest, "look": g.look},
-    }
+    return [*columns, *(by_title or by_content)]

@@ -51,10 +51,12 @@ class Graded:
     tally: dict[Stage, Tally] = field(default_factory=lambda: {stage: Tally() for stage in get_args(Stage)})
     costly: dict[str, CostlyFailures] = field(default_factory=dict)  # by test
     loads: Counter[str] = field(default_factory=Counter)  # by test: trials for which the machine was too busy
-    former: bool = False  # whether the trials are from an earlier release, which isolated only some of them
+    unconfirmed: set[Key] = field(default_factory=set)  # trials that an earlier release ran without isolation
+    former_confirm: int = 0  # isolated trials of each test that this release wanted for them (labgrade.trial_counts)
     lab: str = ""  # the version of the lab that judged it first
     trouble: str = ""  # why it cannot be graded now
     not_judged: bool = False  # whether the trouble is not the submission's fault, so that it has no score yet
+    outdated: str = ""  # what has changed since its trials ran (labgrade.outdated_results)
 
     @property
     def name(self) -> str:
@@ -90,8 +92,9 @@ class Graded:
     def read_runs(self) -> None:
         """Count the trials that the submission's runs have recorded."""
         for plan, record in self._read():
-            self.former |= plan.stage != "hunt" and plan.isolated is None
-            self.add(plan.stage, record)
+            is_new = self.add(plan.stage, record)
+            if is_new and plan.stage == "trials" and plan.isolated is None and record.cause != "load":
+                self.unconfirmed.add(Key(record.test, record.trial))
 
     def records(self) -> dict[Stage, dict[Key, Record]]:
         """Read the records of the submission's trials. The first record of a trial counts."""

@@ -3,7 +3,8 @@
 labrun.scoring computes the points of a test from the numbers of passed trials. A submission that could not be graded
 has a `reason` and no points.
 
-`grades.json` stores the grades, so `Grade` and the classes of its fields are also the schema of this file.
+`grades.json` stores the grades, so `Grade` and the classes of its fields are also the schema of this file. There, as in
+`grades.csv`, the numbers of a test's trials do not include the further ones (`as_stored`).
 """
 
 from __future__ import annotations
@@ -19,16 +20,21 @@ from pathlib import Path
 import msgspec
 
 from labgrade.batch import Batch
+from labgrade.busy_machine_retries import STILL_TOO_BUSY
+from labgrade.export_names import shown_path
 from labgrade.graded import Graded
 from labgrade.policy import Grading, GradingError
 from labgrade.protocol import Key, Stage
 from labgrade.safe_copy import listed
+from labgrade.score_column import scaled
+from labgrade.trial_counts import count_trials, trials_wanted
 from labrun.record import Cause, Record, without_numbers
 from labrun.sanitize import shown
 from labrun.trials_table import counted, grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
 MAX_WARNING = 200  # characters
+CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a Raft has done anything
 
 
 @dataclass
@@ -53,8 +59,8 @@ class TestGrade:
     score: float
     max_score: float
     failures: list[Failure]
-    isolated_passed: int = 0  # equal to `passed`; an earlier release counted only isolated trials here
-    isolated_trials: int = 0  # equal to `trials`, with the same exception
+    isolated_passed: int = 0  # those of the next field that passed
+    isolated_trials: int = 0  # those of `trials` that the policy's `confirm` has added (labgrade.trial_counts)
     warnings: dict[str, int] = field(default_factory=dict)  # each warning, and the number of passed trials that had it
     loads: int = 0  # trials that were run again, because the machine was too busy
     broken: int = 0  # trials in which a rule of the paper was broken
@@ -94,6 +100,9 @@ class Grade:
     look: list[str] = field(default_factory=list)  # remarks for a human to look at
     tests: list[TestGrade] = field(default_factory=list)
     hunted: list[HuntResult] = field(default_factory=list)  # the failures that hunts have found
+    names: str = ""  # of its students, from the class list
+    max_in_class_list: float = 0.0  # the maximum score there, if it has one: pages and uploads use its scale
+    withheld: str = ""  # why the score may be wrong, and so is not uploaded
 
     @property
     def lateness(self) -> str:
@@ -111,10 +120,29 @@ def read_grades(out: Path) -> tuple[dict[str, Grade], Grading]:
         raise GradingError(f"{file}: {e.strerror}: run `grade` to its end first") from None
     except (ValueError, KeyError, TypeError):
         raise GradingError(f"{file} is damaged: repeat the `grade` command to write it again") from None
-    for t in (t for g in grades for t in g.tests):  # an earlier release counted the isolated trials separately
-        if (t.isolated_passed, t.isolated_trials) != (t.passed, t.trials):
+    for t in (t for g in grades for t in g.tests):
+        # The third release had no mark, and wrote the numbers of all trials twice
+        if whole.get("separate_trials") or (t.isolated_passed, t.isolated_trials) != (t.passed, t.trials):
             t.passed, t.trials = t.passed + t.isolated_passed, t.trials + t.isolated_trials
     return {g.name: g for g in grades}, grading
+
+
+def as_stored(g: Grade) -> Grade:
+    """The grade as `grades.json` and `grades.csv` have it: with the further trials apart from the others."""
+    tests = [replace(t, passed=t.passed - t.isolated_passed, trials=t.trials - t.isolated_trials) for t in g.tests]
+    return replace(g, tests=tests)
+
+
+def on_class_scale(g: Grade) -> Grade:
+    """The grade as students see it: with all its points on the scale of the class list."""
+
+    def converted(points: float) -> float:
+        return scaled(points, g.max_score, g.max_in_class_list)
+
+    tests = [replace(t, score=converted(t.score), max_score=converted(t.max_score)) for t in g.tests]
+    hunted = [replace(found, cost=converted(found.cost)) for found in g.hunted]
+    score, max_score, penalty = map(converted, (g.score, g.max_score, g.penalty))
+    return replace(g, score=score, max_score=max_score, penalty=penalty, tests=tests, hunted=hunted)
 
 
 def grade(batch: Batch, graded: Graded) -> Grade:
@@ -143,7 +171,20 @@ def grade(batch: Batch, graded: Graded) -> Grade:
         look=[*s.doubts, *map(hunt_summary, hunted), *_remarks(tests)],
         tests=tests,
         hunted=hunted,
+        withheld=_why_withheld(batch, graded),
     )
+
+
+def _why_withheld(batch: Batch, graded: Graded) -> str:
+    s = graded.submission
+    if graded.outdated:
+        return f"{graded.outdated} since it was graded. Run `grade` again"
+    if s.undecided:
+        command = f"regrade {shown_path(batch.out)} {s.name} --file FILE"
+        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
+    if batch.grading.hunt_cost and batch.left(graded, "hunt"):
+        return "its hunt has not run. Run `grade` again"
+    return ""
 
 
 def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Sequence[TestGrade]) -> list[HuntResult]:
@@ -164,13 +205,12 @@ def hunt_summary(found: HuntResult) -> str:
 
 
 def _remarks(tests: Sequence[TestGrade]) -> list[str]:
-    """Describe missing trials, warnings and unchecked rules for a human.
+    """Describe missing trials and warnings for a human.
 
     Texts that differ only in numbers become one remark, which begins with the names of their tests.
     """
     found = [(t.test, f.message, 0) for t in tests for f in t.failures if not f.seeds and f.cause != "import"]
     found += [(t.test, warning, trials) for t in tests for warning, trials in t.warnings.items()]
-    found += [(t.test, f"{rule} (the paper's rules)", 0) for t in tests if t.passed for rule in t.unchecked]
     kinds: dict[str, list[tuple[str, str, int]]] = {}
     for test, text, trials in found:
         kinds.setdefault(without_numbers(text), []).append((test, text, trials))
@@ -188,6 +228,13 @@ def is_finished(g: Grade) -> bool:
     return not any(f.cause in ("not_run", "load") and not f.seeds for t in g.tests for f in t.failures)
 
 
+def could_not_be_graded(g: Grade) -> bool:
+    """Whether a submission has no Raft that starts. A person should look at it, so uploads have no score for it."""
+    causes = {failure.cause for t in g.tests for failure in t.failures if failure.cause != "not_run"}
+    cannot_run = causes and causes <= CANNOT_RUN and not any(t.passed for t in g.tests)
+    return is_finished(g) and bool(g.reason or cannot_run)
+
+
 def paper_summary(g: Grade) -> str:
     """The result of checking the paper's rules, in a word or two; "" if the submission has not run."""
     has_run = any(t.passed or {f.cause for f in t.failures} - {"exit", "import", "not_run"} for t in g.tests)
@@ -203,27 +250,23 @@ def _grade_test(batch: Batch, graded: Graded, known: dict[Stage, dict[Key, Recor
     g, points = batch.grading, batch.grading.worth(test)
     if graded.trouble:
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
-        return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.all_trials)
-    limit = None if graded.former else g.all_trials  # all trials of an earlier release count
-    trials, isolated = graded.tally["trials"].of(test, limit), graded.tally["isolated"].of(test)
-    scoring = replace(g.scoring, trials=trials.known if limit is None else limit, confirm=isolated.known)
-    records = [*_of_test(known["trials"], test, limit), *_of_test(known["isolated"], test)]
+        return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm)
+    counts = count_trials(graded, test, g)
+    records = [*_of_test(known["trials"], test, trials_wanted(graded, test, g)), *_of_test(known["isolated"], test)]
     failures = list(_failures(records))
-    if trials.known < scoring.trials:
+    if counts.missing:
         load = graded.loads[test] and not batch.out_of_time
-        why = "the machine was too busy to judge; the same command runs them again" if load else batch.stopped
-        missing = f"{counted(scoring.trials - trials.known, 'trial')} without a record: {why}"
+        missing = f"{counted(counts.missing, 'trial')} without a record: {STILL_TOO_BUSY if load else batch.stopped}"
         failures.append(Failure(missing, [], "", cause="load" if load else "not_run"))
-    passed, requested = trials.passed + isolated.passed, scoring.trials + scoring.confirm
     return TestGrade(
         test=test,
-        passed=passed,
-        trials=requested,
-        score=round(points * scoring.share(trials, isolated), 2),
+        passed=counts.passed,
+        trials=counts.wanted,
+        score=round(points * counts.share, 2),
         max_score=points,
         failures=failures,
-        isolated_passed=passed,
-        isolated_trials=requested,
+        isolated_passed=counts.further_passed,
+        isolated_trials=counts.further,
         warnings=_count_warnings([r.warnings for r in records if r.passed]),
         loads=graded.loads[test],
         broken=sum(bool(r.broken) for r in records),

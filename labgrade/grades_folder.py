@@ -2,11 +2,8 @@
 
 `grading.json` has the settings that must not change (Grading.fixed_settings), the tests and the policy.
 `NAME/submission.json` describes the submission with that name. When a grading goes on, each submission keeps its
-results, even if the command does not name it. If a submission has changed, its results move to `NAME/earlier-K`, and it
-is graded again. The student's ID from Moodle or Canvas identifies a submission, or else its path.
-
-An earlier release ran isolated trials in a separate stage (labgrade.protocol). If it has run all trials of a
-submission, these results stay. Otherwise the submission is graded again.
+results, even if the command does not name it. If a submission or its packages have changed, its results move to
+`NAME/earlier-K`, and it is graded again.
 """
 
 from __future__ import annotations
@@ -16,22 +13,35 @@ import fcntl
 import json
 import os
 import random
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from labgrade.export_names import parse_name
+from labgrade.export_names import parse_name, shown_path
 from labgrade.graded import Graded
+from labgrade.outdated_results import changed_packages, why_outdated
 from labgrade.policy import FORMER_TIMEOUTS, Grading, GradingError
 from labgrade.safe_copy import Refused
 from labgrade.sandbox import SandboxError
 from labgrade.submissions import Submission
 
-RESERVED = ("grading.json", "grades.csv", "grades.json", "moodle.csv", "canvas.csv", "index.html", "anonymous", "lock")
+ROSTER, GROUPS = "roster.csv", "groups.csv"
+SCORES, MOODLE_CSV, CANVAS_CSV = "scores.csv", "moodle.csv", "canvas.csv"
+FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
+RESERVED = (
+    *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", "lock"),
+    *(ROSTER, GROUPS, SCORES, MOODLE_CSV, CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP),
+)
 """The names of files and folders that no submission can have."""
+
+
+def own_file(out: Path, name: str) -> Path:
+    """The path of one of the grader's files. It yields to a submission that an earlier release has given its name."""
+    is_taken = any((out / name / file).exists() for file in ("submission.json", "results.json"))
+    return out / (f"labgrade-{name}" if is_taken else name)
 
 
 @contextlib.contextmanager
@@ -67,10 +77,16 @@ def read_settings(out: Path) -> dict[str, Any]:
         raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
 
 
+def is_of_first_release(out: Path) -> bool:
+    """Whether the first release has written the folder: it judged in another way, and stored only the grades."""
+    return "settings" in read_settings(out)
+
+
 def seed_of(out: Path) -> int:
     """The seed of the grading that has been started in `out`, or else a new one."""
     with contextlib.suppress(GradingError, KeyError):
-        return int(read_settings(out)["seed"])
+        known = read_settings(out)
+        return int(known.get("settings", known)["seed"])  # the first release had a table of settings
     return random.SystemRandom().randrange(1, 2**31)
 
 
@@ -85,27 +101,58 @@ def read_grading(out: Path) -> tuple[Grading, list[str]]:
 
 def read_submissions(out: Path) -> dict[str, Submission]:
     """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
-    found = {}
-    for file in sorted(out.glob("*/submission.json")):
+    return {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
+
+
+def read_earlier_attempts(out: Path, name: str) -> list[Submission]:
+    """The submissions that have been graded under a name before the current one."""
+    return list(_read_descriptions(out, (out / name).glob("earlier-*/submission.json")))
+
+
+def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[Submission]:
+    for file in sorted(files):
         with contextlib.suppress(OSError, msgspec.MsgspecError, TypeError, KeyError, AttributeError, ValueError):
-            fields = msgspec.json.decode(file.read_bytes())
-            paths = [fields.pop("path"), *fields.pop("files", ())]
-            paths.append(fields.pop("from_out", paths[0]))
-            path, *files, from_out = (Path(os.fsdecode(p)) for p in msgspec.convert(paths, list[bytes], strict=False))
-            moved = Path(os.path.abspath(out / from_out))
-            path = moved if moved.exists() else path  # the course's folder may have been moved or copied as a whole
-            fields |= {name: tuple(fields.get(name, ())) for name in ("notes", "doubts", "outlines")}
-            # Released versions did not store whether a person has decided it
-            fields.setdefault("decided", fields["late"] != parse_name(path.name).late)
-            found[fields["name"]] = Submission(path, files=tuple(files), **fields)
-    return found
+            yield _from_fields(out, msgspec.json.decode(file.read_bytes()))
+
+
+def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
+    paths = [fields.pop("path"), *fields.pop("files", ())]
+    paths.append(fields.pop("from_out", paths[0]))
+    path, *files, from_out = (Path(os.fsdecode(p)) for p in msgspec.convert(paths, list[bytes], strict=False))
+    moved = Path(os.path.abspath(out / from_out))
+    if moved.exists():  # the course's folder may have been moved or copied as a whole
+        path, files = moved, [moved.with_name(file.name) if file.parent == path.parent else file for file in files]
+    fields = {name: tuple(value) if isinstance(value, list) else value for name, value in fields.items()}
+    # Earlier releases did not store whether a person has decided it
+    fields.setdefault("decided", fields["late"] != parse_name(path.name).late)
+    return Submission(path, files=tuple(files), **fields)
+
+
+def store_submission(out: Path, submission: Submission) -> None:
+    """Write `NAME/submission.json`. Paths are stored in base64, because their bytes may be no UTF-8."""
+    stored = msgspec.to_builtins(submission, enc_hook=os.fsencode)
+    stored["from_out"] = os.fsencode(os.path.relpath(submission.path, out))
+    replace_file(out / submission.name / "submission.json", msgspec.json.encode(stored))
+
+
+def former_confirm(settings: dict[str, Any]) -> int:
+    """The isolated trials of each test that the release wanted which began a grading (labgrade.trial_counts)."""
+    return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
+
+
+def read_results(out: Path, submission: Submission, confirm: int) -> Graded:
+    """Count the trials that `out` has of a submission. `confirm` is the result of `former_confirm`."""
+    graded = Graded(submission, out / submission.name, former_confirm=confirm, trouble=submission.reason)
+    graded.read_runs()
+    return graded
 
 
 class GradesFolder:
-    """The folder `out` while a grading runs in it."""
+    """The folder `out` while a grading runs in it. With `anew`, the results of the graded submissions are set aside."""
 
-    def __init__(self, out: Path) -> None:
+    def __init__(self, out: Path, anew: bool = False) -> None:
         self.out = out
+        self._anew = anew
         self.news: list[str] = []  # changes that a person should know about
         self._held = contextlib.ExitStack()
 
@@ -120,30 +167,23 @@ class GradesFolder:
         if not file.exists() and self.out.exists() and {path.name for path in self.out.iterdir()} - {"lock"}:
             raise GradingError(f"{self.out} is not empty, and has no grading to go on with: give another --out")
         self.out.mkdir(parents=True, exist_ok=True)
-        self._hold()
+        self.hold()
         before = self._check(grading) if file.exists() else {}
-        # The isolated trials of each test that an earlier release had to run
-        confirm = int(before.get("former_confirm", before.get("policy", {}).get("confirm", 0)))
+        confirm = former_confirm(before)
         requested = {"tests": list(tests), "policy": asdict(grading), "former_confirm": confirm}
         replace_file(file, json.dumps(grading.fixed_settings() | requested, indent=1).encode())
         not_graded_now = read_submissions(self.out)
-
-        def is_finished(graded: Graded) -> bool:
-            return not graded.former or _has_all_trials(graded, grading, tests, confirm)
-
-        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), is_finished) for s in submissions]
-        others = [Graded(s, self.out / s.name, trouble=s.reason) for s in not_graded_now.values()]
+        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), confirm) for s in submissions]
+        others = [read_results(self.out, s, confirm) for s in not_graded_now.values() if not s.removed]
         for other in others:
-            other.read_runs()
-            if not (is_finished(other) or other.trouble):
-                other.trouble, other.not_judged = "an older release did not finish it: grade it again", True
+            other.outdated = why_outdated(other)
         return graded, others
 
     def close(self) -> None:
         """Let another grading begin here."""
         self._held.close()
 
-    def _hold(self) -> None:
+    def hold(self) -> None:
         """Lock the folder. The lock ends with this process, however it ends."""
         lock = self._held.enter_context((self.out / "lock").open("a"))
         try:
@@ -154,7 +194,7 @@ class GradesFolder:
     def _check(self, grading: Grading) -> dict[str, Any]:
         """Read `grading.json`, or move the first release's files aside. Raises GradingError for another grading."""
         known = read_settings(self.out)
-        if "settings" in known:  # the first release, which judged in another way
+        if is_of_first_release(self.out):
             names = ("grading.json", "grades.csv", "grades.json", *known.get("submissions", ()))
             aside = _move_aside(self.out, [self.out / name for name in names if (self.out / name).exists()])
             self.news.append(f"the results of an older release are in {aside}; all submissions are graded again")
@@ -169,45 +209,32 @@ class GradesFolder:
                 )
         return known
 
-    def _begin_one(
-        self, submission: Submission, before: Submission | None, is_finished: Callable[[Graded], bool]
-    ) -> Graded:
-        folder = self.out / submission.name
-        same = before is not None and submission.has_same_files(before)
-        if not same and folder.exists() and any(folder.iterdir()):
-            where = f" ({before.path}, now {submission.path})" if before and before.path != submission.path else ""
-            self._set_aside(folder, f"{submission.name} has changed{where}")
+    def _begin_one(self, submission: Submission, before: Submission | None, confirm: int) -> Graded:
+        name, folder = submission.name, self.out / submission.name
+        folder.mkdir(exist_ok=True)
+        graded = read_results(self.out, submission, confirm)
+        results = [path for path in folder.iterdir() if not path.name.startswith("earlier-")]
+        if results and (why := self._why_again(graded, before)):
+            self.news.append(f"{why}; its earlier results are in {shown_path(_move_aside(folder, results))}")
+            graded = read_results(self.out, submission, confirm)
         if before and before.late != submission.late:
             now = "late" if submission.late else "in time"
-            self.news.append(f"{submission.name} counts as {now} from now on (--late and --on-time change it)")
-        folder.mkdir(exist_ok=True)
-        graded = Graded(submission, folder, trouble=submission.reason)
-        graded.read_runs()
-        if not is_finished(graded):
-            self._set_aside(folder, f"an older release did not finish {submission.name}, which is graded again")
-            graded = Graded(submission, folder, trouble=submission.reason)
-        # Paths are stored in base64, because their bytes may be no UTF-8
-        stored = msgspec.to_builtins(submission, enc_hook=os.fsencode)
-        stored["from_out"] = os.fsencode(os.path.relpath(submission.path, self.out))
-        replace_file(folder / "submission.json", msgspec.json.encode(stored))
+            self.news.append(f"{name} counts as {now} from now on (--late and --on-time change it)")
+        store_submission(self.out, submission)
         if submission.log:
             graded.log_trouble(submission.log)
         return graded
 
-    def _set_aside(self, folder: Path, why: str) -> None:
-        """Move a submission's results to another folder, so that it is graded again."""
-        aside = _move_aside(folder, [path for path in folder.iterdir() if not path.name.startswith("earlier-")])
-        self.news.append(f"{why}; its earlier results are in {aside}")
-
-
-def _has_all_trials(graded: Graded, grading: Grading, tests: Sequence[str], confirm: int) -> bool:
-    """Whether an earlier release ran all trials, and `confirm` isolated ones of each test that could still pass."""
-    for test in tests:
-        trials, isolated = graded.tally["trials"].of(test, grading.trials), graded.tally["isolated"].of(test, confirm)
-        could_pass = trials.passed == trials.known or (grading.rule == "share" and trials.passed)
-        if trials.known < grading.trials or (could_pass and isolated.known < confirm):
-            return False
-    return True
+    def _why_again(self, graded: Graded, before: Submission | None) -> str:
+        """Why the results that the folder has of a submission do not count; "" if they do."""
+        s = graded.submission
+        if before is None or not s.has_same_files(before):
+            where = f" ({before.path}, now {s.path})" if before and before.path != s.path else ""
+            kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if s.decided else ""
+            return f"{s.name} has changed{where}{kept}"
+        if change := changed_packages(graded, before.packages, s.packages):
+            return f"{s.name} is graded again, because {change}"
+        return f"{s.name} is graded again" if self._anew else ""
 
 
 def _move_aside(folder: Path, paths: Iterable[Path]) -> Path:

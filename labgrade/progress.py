@@ -13,7 +13,15 @@ from labgrade.batch import Batch, Counts
 from labgrade.block_runner import Runner
 from labgrade.cluster import Cluster
 from labgrade.graded import Graded
-from labgrade.grades_folder import read_grading, read_settings, read_submissions
+from labgrade.grades_folder import (
+    former_confirm,
+    is_of_first_release,
+    read_grading,
+    read_results,
+    read_settings,
+    read_submissions,
+)
+from labgrade.policy import parts_in_words
 from labgrade.protocol import Run
 from labrun.trials_table import counted, table
 
@@ -75,7 +83,7 @@ def status(out: Path) -> list[str]:
     number of all trials may still grow, because a part is hunted only after one of its tests has passed.
     """
     known = read_settings(out)
-    if "settings" in known:  # by the first release, whose files have another format
+    if is_of_first_release(out):
         g, names, is_done = known["settings"], known["submissions"], (out / "grades.json").exists()
         return [
             f"{out}: part {g['parts']}, {g['trials']} trials from seed {g['seed']} on, {g['mode']}, "
@@ -86,18 +94,18 @@ def status(out: Path) -> list[str]:
     grading, tests = read_grading(out)
     batch = Batch([], grading, out)
     batch.tests = tests
-    batch.graded = [Graded(s, out / s.name, trouble=s.reason) for s in read_submissions(out).values()]
+    submissions = [s for s in read_submissions(out).values() if not s.removed]
+    batch.graded = [read_results(out, s, former_confirm(known)) for s in submissions]
     running = _is_running(out)
     rows, finished = [["submission", "trials", "failed", ""]], 0
     for graded in batch.graded:
-        graded.read_runs()
         done, passed, total = batch.counts(graded)
         if done < total or graded.trouble:
             remark = graded.trouble or (_current_trial(graded) if running else "")
             rows.append([graded.name, f"{done}/{total}", str(done - passed), remark])
         finished += done == total
     return [
-        f"{out}: part {grading.parts}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
+        f"{out}: {parts_in_words(tests)}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
         f"{grading.mode}; {'running' if running else 'not running'}",
         f"{_in_words(batch.counts())}; {finished} of {len(batch.graded)} submissions are done",
         *(["", *table(rows)] if len(rows) > 1 else []),

@@ -8,48 +8,56 @@ from __future__ import annotations
 
 import json
 import shutil
+from collections.abc import Mapping
 from pathlib import Path
 
-from labgrade import gradebooks
 from labgrade.batch import Batch
-from labgrade.grade_texts import closing_table, describe_grade, first_failure
+from labgrade.grade_texts import describe_grade, first_failure
+from labgrade.gradebooks import write_csv
 from labgrade.graded import Graded
-from labgrade.grades import Grade, grade, paper_summary
+from labgrade.grades import Grade, as_stored, could_not_be_graded, grade, is_finished, paper_summary
 from labgrade.grades_folder import disk_errors, replace_file
+from labgrade.gradescope_results import gradescope_results
 from labgrade.policy import Grading
 from labgrade.protocol import Run, opened
+from labgrade.students import Matches
 from labrun import HOME
 from labwatch.picture import MAX_PAGE, ours
 
 LOG = 200_000  # bytes of a log that are kept
 
 
-def publish(batch: Batch, roster_platform: str = "") -> list[str]:
-    """Write the results of a grading, and return lines that sum it up. Raises GradingError if the disk refuses them."""
+def publish(batch: Batch, matches: Matches | None = None, maximums: Mapping[str, float] | None = None) -> list[Grade]:
+    """Compute the grades of the submissions that count, and write them. Raises GradingError if the disk refuses them.
+
+    `matches` and `maximums` have each submission's students and maximum score in the class list, if there is one.
+    """
+    matches, grades = matches or Matches(), []
     with disk_errors(batch.out):
-        everybody = sorted([*batch.graded, *batch.others], key=lambda graded: graded.name)
-        grades = [_one(batch, graded) for graded in everybody]
-        whole = {"schema": 3, "settings": batch.grading, "submissions": grades}
+        for graded in batch.everybody:
+            if graded.name not in matches.replaced:
+                g = _grade_with_files(batch, graded)
+                g.names, g.max_in_class_list = matches.names(g.name), (maximums or {}).get(g.name, 0.0)
+                _write_texts(graded.folder, g, batch.grading.rule)
+                grades.append(g)
+        stored = list(map(as_stored, grades))
+        whole = {"schema": 3, "separate_trials": True, "settings": batch.grading, "submissions": stored}
         replace_file(batch.out / "grades.json", json.dumps(whole, default=vars).encode())
         rows = [_row(g, batch.grading) for g in grades]
-        gradebooks.write_csv(batch.out / "grades.csv", list(rows[0]), map(dict.values, rows), "utf-8-sig")
-        for_moodle = gradebooks.write_moodle(batch.out / "moodle.csv", grades)
-        for_canvas = gradebooks.write_canvas(batch.out / "canvas.csv", grades, batch.grading)
-    # Moodle's own class list is uploaded with the scores, instead of moodle.csv
-    advice = for_canvas if roster_platform == "moodle" else for_moodle + for_canvas
-    return closing_table(grades, batch.grading, batch.tests, advice)
+        write_csv(batch.out / "grades.csv", list(rows[0]), map(dict.values, rows), "utf-8-sig")
+    return grades
 
 
-def _one(batch: Batch, graded: Graded) -> Grade:
+def _grade_with_files(batch: Batch, graded: Graded) -> Grade:
     with graded.errors_as_trouble():
         g = grade(batch, graded)
         _keep_files(graded.folder, g)
-    if graded.trouble:
-        g = grade(batch, graded)
-    rule = batch.grading.rule
-    replace_file(graded.folder / "results.json", json.dumps(gradebooks.gradescope(g, rule), indent=1).encode())
-    replace_file(graded.folder / "feedback.txt", ("\n".join(describe_grade(g, rule)) + "\n").encode(errors="replace"))
-    return g
+    return grade(batch, graded) if graded.trouble else g
+
+
+def _write_texts(folder: Path, g: Grade, rule: str) -> None:
+    replace_file(folder / "results.json", json.dumps(gradescope_results(g, rule), indent=1).encode())
+    replace_file(folder / "feedback.txt", ("\n".join(describe_grade(g, rule)) + "\n").encode(errors="replace"))
 
 
 def _keep_files(folder: Path, g: Grade) -> None:
@@ -84,9 +92,11 @@ def _row(g: Grade, grading: Grading) -> dict[str, object]:
     """The cells of grades.csv, by column."""
     row: dict[str, object] = {"submission": g.name, "student": g.student, "id": g.id, "late": "late" if g.late else ""}
     row |= {"score": g.score, "max_score": g.max_score}
-    for t in g.tests:
+    for t in as_stored(g).tests:
         row |= {f"{t.test} passed": t.passed, f"{t.test} trials": t.trials}
         row |= {f"{t.test} isolated passed": t.isolated_passed, f"{t.test} isolated trials": t.isolated_trials}
     if grading.paper != "off":
         row["paper"] = paper_summary(g)
-    return row | {"look at": "; ".join(g.look), "first failure": first_failure(g)}
+    row |= {"look at": "; ".join(g.look), "first failure": first_failure(g), "names": g.names, "graded": g.solution}
+    unfinished = "" if is_finished(g) else "trials are missing"
+    return row | {"withheld": g.withheld or unfinished or "it could not be graded" * could_not_be_graded(g)}

@@ -1,105 +1,135 @@
-"""Return the grades of a class: the class list with the scores, and feedback for each student.
-
-The grades come from `grades.json`, so they can be returned again with a newer class list.
-
-`feedback.zip` is for Moodle's "Upload multiple feedback files in a zip". Moodle finds the student by the number in
-"Ada Bos_1234_assignfeedback_file_feedback.html" (mod/assign/feedback/file/importziplib.php).
-"""
+"""Return the grades of a class: write the pages and the files to upload, and say what is left for a person to do."""
 
 from __future__ import annotations
 
-import re
-import shutil
-import zipfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from labgrade.grade_texts import messages
-from labgrade.gradebooks import write_scores
-from labgrade.grades import Grade, is_finished, read_grades
-from labgrade.grades_folder import disk_errors, read_submissions, replace_file
-from labgrade.pages import describe_people, write_pages
+from labgrade import gradebooks
+from labgrade.export_names import shown_path
+from labgrade.feedback_files import write_feedback
+from labgrade.grade_texts import Agenda, agenda_lines, missing_submissions, ungraded_submissions
+from labgrade.grades import Grade, could_not_be_graded, is_finished
+from labgrade.grades_folder import CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP, MOODLE_CSV, SCORES, disk_errors, own_file
+from labgrade.lateness import doubt_about_lateness
+from labgrade.pages import write_pages
+from labgrade.policy import Grading
 from labgrade.roster import Roster
+from labgrade.roster_columns import letters, words
 from labgrade.safe_copy import listed
+from labgrade.score_column import ScoreColumn
 from labgrade.similar_submissions import alike
-from labgrade.students import Matches, match, named_in_export
+from labgrade.students import Matches
+from labgrade.submissions import Submission
 from labrun.trials_table import counted
 
-ROSTER = "roster.csv"
-RETURNED = (ROSTER, "scores.csv", "feedback", "feedback.zip")
-"""The names of files and folders that no submission can have."""
+
+@dataclass(frozen=True)
+class ClassResults:
+    """The submissions that count, with their grades and their students."""
+
+    grading: Grading
+    submissions: Mapping[str, Submission]
+    grades: Mapping[str, Grade]
+    roster: Roster | None
+    matches: Matches
+
+    @property
+    def final(self) -> list[Grade]:
+        """The grades that students may see: nothing is missing or undecided, and it is clear whose they are."""
+        settled = [g for g in self.grades.values() if is_finished(g) and not g.withheld]
+        return [g for g in settled if not self.roster or g.name in self.matches.students]
 
 
-def last_roster(out: Path) -> Roster | None:
-    """The class list that the grades folder was used with."""
-    file = out / ROSTER
-    return Roster.read(file) if file.exists() else None
-
-
-def keep_roster(out: Path, roster: Roster) -> None:
+def return_grades(out: Path, results: ClassResults, questions: Sequence[str] = ()) -> list[str]:
+    """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError."""
+    out = Path(shown_path(out))
+    matches, grades = results.matches, list(results.grades.values())
+    similar = alike({name: s.outlines for name, s in results.submissions.items()})
     with disk_errors(out):
-        replace_file(out / ROSTER, roster.data)
+        uploads, by_hand = _write_scores(out, results)
+        agenda = Agenda(
+            questions=[*matches.questions, *questions, *_questions(results), *by_hand],
+            to_contact=ungraded_submissions(grades, matches),
+            missing=missing_submissions(results.roster, matches),
+            similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
+        )
+        write_pages(out, grades, results.grading, agenda)
+        uploads += _write_feedback(out, results)
+    first = [f"answer {counted(len(agenda.questions), 'question')} above before you upload"] * bool(agenda.questions)
+    return [*agenda_lines(agenda, grades), "", *first, *uploads]
 
 
-def return_grades(out: Path, roster: Roster | None) -> list[str]:
-    """Write the files for students and platforms. Return what a person should know. Raises GradingError."""
-    grades, grading = read_grades(out)
-    matches = match(grades.values(), roster)
-    students = {student.who: student.label for student in roster.students} if roster else {}
-    missing = [label for who, label in students.items() if not matches.submissions[who]]
-    known = read_submissions(out).values()
-    similar = alike({s.name: s.outlines for s in known})
-    similar = [group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1]
-    to_write = messages(grades.values(), matches)
-    finished = {name: g for name, g in grades.items() if is_finished(g)}
-    lines = []
-    with disk_errors(out):
-        write_pages(out, list(grades.values()), grading, describe_people(to_write, missing, similar))
-        has_numbers = roster is not None and "participant" in roster.columns.values()
-        _write_feedback(out, finished.values(), matches if has_numbers else None)
-        if roster:
-            lines += ["", f"upload {out / 'scores.csv'}: it is the class list with the scores"]
-            lines += write_scores(out / "scores.csv", roster, matches, finished, grading.assignment)
-    if unfinished := [name for name in grades if name not in finished]:
-        lines += ["", f"left out of the files to upload, because trials are missing: {listed(unfinished)}"]
-    if changed := [s.name for s in known if grading.late_penalty and not s.decided and matches.is_late(s) != s.late]:
-        lines += ["", f"`grade` these again, because the class list has changed who is late: {listed(changed)}"]
-    if missing:
-        lines += ["", f"{counted(len(missing), 'student')} without a submission: {listed(missing)}"]
-    if similar:
-        lines += ["", "the same code except for names, comments and layout:", *(f"  {listed(x)}" for x in similar)]
-    if to_write:
-        lines += ["", "write to these students:", *(f"  {' '.join((m.to, *m.emails))}: {m.text}" for m in to_write)]
+def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str]]:
+    """Write the files with scores that fit the class list. Return what to upload, and what to enter by hand."""
+    roster = results.roster
+    scores = {g.name: g for g in results.final if not could_not_be_graded(g)}
+    uploads, by_hand = _write_for_class_list(out, roster, results, scores) if roster else ([], [])
+    if roster and roster.platform:
+        scores = {}
+    # Without the platform's own list, the numbers in the names of its files identify the students
+    own = [g for g in scores.values() if g.id and not results.submissions[g.name].assigned]
+    for_moodle = [g for g in own if g.platform == "moodle" and g.name not in results.matches.named_after_group]
+    uploads += gradebooks.write_moodle(own_file(out, MOODLE_CSV), for_moodle)
+    uploads += _zeros_for_moodle([g.student for g in for_moodle if not g.score])
+    for_canvas = [g for g in own if g.platform == "canvas"]
+    return uploads + gradebooks.write_canvas(own_file(out, CANVAS_CSV), for_canvas, results.grading), by_hand
+
+
+def _write_for_class_list(
+    out: Path, roster: Roster, results: ClassResults, scores: Mapping[str, Grade]
+) -> tuple[list[str], list[str]]:
+    column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
+    cells, by_hand = gradebooks.scores_of_students(roster, column, results.matches, scores)
+    gradebooks.write_scores(file, roster, column, cells)
+    if not cells:
+        return [f"no student has a score in {file}"], by_hand
+    what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
+    scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
+    what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
+    zeros = {
+        student.who: student.label for student, cell in cells.items() if cell == "0" and roster.platform == "moodle"
+    }
+    return [f"upload {file}: {what}", *_zeros_for_moodle(list(zeros.values()))], by_hand
+
+
+def _zeros_for_moodle(names: Sequence[str]) -> list[str]:
+    return (
+        [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {', '.join(names)}"] if names else []
+    )
+
+
+def _write_feedback(out: Path, results: ClassResults) -> list[str]:
+    submissions = [results.submissions[g.name] for g in results.final]
+    zipped = write_feedback(out, submissions, results.matches)
+    if not zipped:
+        return []
+    lines = [f"then upload {own_file(out, FEEDBACK_ZIP)}: the feedback pages of {counted(len(zipped), 'submission')}"]
+    if others := [s.name for s in submissions if s.name not in zipped]:
+        lines.append(f"the zip lacks {listed(others)}: send the pages in {own_file(out, FEEDBACK)} yourself")
     return lines
 
 
-def _write_feedback(out: Path, grades: Iterable[Grade], numbered: Matches | None) -> None:
-    """Copy the feedback pages into a folder, and into a zip for Moodle if the submissions are from there.
-
-    `numbered` are the students of a class list with Moodle's numbers, if there is one.
-    """
-    folder, archive = out / "feedback", out / "feedback.zip"
-    if (folder / "submission.json").exists():  # a submission that an older release has named so
-        return
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir()
-    with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as whole:
-        for g in grades:
-            page = shutil.copyfile(out / g.name / "feedback.html", folder / f"{g.name}.html")
-            for name in _moodle_names(g, numbered):
-                whole.write(page, f"{name}_assignfeedback_file_feedback.html")
-    if not whole.namelist():
-        archive.unlink()
+def _questions(results: ClassResults) -> Iterator[str]:
+    """Ask about submissions whose score is missing from the uploads, or may be wrong."""
+    if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
+        yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
+    yield from (f"{name} has no score yet: {g.withheld}" for name, g in results.grades.items() if g.withheld)
+    for name, s in results.submissions.items():
+        doubt = doubt_about_lateness(s, results.matches.students.get(name, ()))
+        if doubt and results.grading.late_penalty:
+            yield f"{name} counts as late, but {doubt}: decide with --on-time or --late"
+    if groups := [name for name, s in results.submissions.items() if _may_be_of_unknown_group(s, results.matches)]:
+        yield (
+            f"{listed(groups)}: the name in the file is not the student's. If it is a group's, pass the groups with "
+            "--groups, so that all members get the score"
+        )
 
 
-def _moodle_names(g: Grade, numbered: Matches | None) -> Iterator[str]:
-    """The name and number of each student of a submission from Moodle, from the class list or else the file's name."""
-    people = [(g.student, g.id)]
-    students = numbered.students.get(g.name, []) if numbered else []
-    # If a file has only the student's name in common with the class list, this has other numbers, such as "Seat 12"
-    if numbered and (not students or named_in_export(g, students)):
-        people = [(student.name, student.participant) for student in students]
-    for name, participant in people if g.platform == "moodle" else ():
-        if participant:
-            plain = " ".join(re.findall(r"[^\W_]+", name)) or "Participant"
-            yield f"{plain}_{re.sub(r'[^0-9]', '', participant)}"
+def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
+    """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
+    students = matches.students.get(s.name, ())
+    if s.platform != "canvas" or s.assigned or not students or any(student.group for student in students):
+        return False
+    return all(x.name and not any(word in letters(s.student) for word in words(x.name)) for x in students)

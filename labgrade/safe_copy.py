@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import hashlib
 import os
 import re
 import stat
-import tempfile
 import unicodedata
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
 
 from labgrade.export_names import shown
+from labgrade.scratch import scratch_folder as scratch_folder
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower
@@ -178,14 +177,6 @@ def is_folder(path: Path) -> bool:
 def make_folder(folder: Path) -> None:
     folder.mkdir()
     folder.chmod(0o755)  # whatever the umask is
-
-
-@contextlib.contextmanager
-def scratch_folder() -> Iterator[Path]:
-    """A temporary folder that a submission can enter, although it may run as another user."""
-    with tempfile.TemporaryDirectory(prefix="labgrade-", ignore_cleanup_errors=True) as folder:
-        os.chmod(folder, 0o755)
-        yield Path(folder)
 
 
 def listed(names: Sequence[str]) -> str:

@@ -7,6 +7,7 @@ are no evidence, and are left out.
 from __future__ import annotations
 
 import ast
+import functools
 import hashlib
 from collections.abc import Iterable, Mapping
 
@@ -14,7 +15,10 @@ from labrun import HOME
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
 REFERENCE = "the lab's reference solution"
-CLASSES_OF_LAB = {"LabFailure", "LeakWarning", "Services", "SnapshotRaft", "Stacks"}
+CLASSES_OF_LAB = {
+    *("Checks", "Delays", "LabFailure", "LeakWarning", "RaftWithoutKill"),
+    *("Services", "SnapshotRaft", "Stacks", "Unread"),
+}
 """One class of each of the lab's longer files, in any release, that may lie beside a student's Raft."""
 
 
@@ -40,10 +44,14 @@ def _is_docstring(node: ast.AST) -> bool:
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
+@functools.cache
+def _outline_of_reference() -> str:
+    return outline(ast.parse((HOME / "raft/raft.py").read_bytes()))
+
+
 def alike(outlines: Mapping[str, Iterable[str]]) -> list[list[str]]:
     """Groups of submissions that share a file, from the outlines of each submission's files."""
-    reference = outline(ast.parse((HOME / "raft/raft.py").read_bytes()))
-    sharing = {reference: [REFERENCE]}
+    sharing = {_outline_of_reference(): [REFERENCE]}
     for name, own in outlines.items():
         for digest in dict.fromkeys(filter(None, own)):
             sharing.setdefault(digest, []).append(name)

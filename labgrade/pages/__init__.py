@@ -5,9 +5,11 @@ nothing else. Text from a submission is escaped by `text`. The script of the cla
 readable without it.
 
 `NAME/feedback.html` is for the student: points, failures with their messages, likely causes, a command that repeats
-them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: things to look at, the
+them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: questions and remarks, the
 distribution of scores, the results of each test, the kinds of failure, and all submissions with links. `anonymous/` has
 both without names (labgrade.pages.anonymous), logs and pictures.
+
+All points are on the scale of the class list, if it has one, as they are in the upload.
 """
 
 from __future__ import annotations
@@ -23,11 +25,11 @@ from pathlib import Path
 from string import Template
 from urllib.parse import quote
 
-from labgrade.grade_texts import Message, describe_submission, first_failure
-from labgrade.grades import Failure, Grade, HuntResult, TestGrade, hunt_summary
+from labgrade.grade_texts import Agenda, Message, describe_submission, first_failure, unchecked_rules
+from labgrade.grades import Failure, Grade, HuntResult, TestGrade, could_not_be_graded, hunt_summary, on_class_scale
 from labgrade.grades_folder import replace_file
 from labgrade.pages.anonymous import anonymize
-from labgrade.policy import MODES, Grading
+from labgrade.policy import MODES, Grading, parts_in_words
 from labrun.record import without_numbers
 from labrun.report import cut
 from labrun.trials_table import counted, shown_seeds
@@ -53,7 +55,7 @@ def _file(name: str) -> str:
     return (Path(__file__).parent / name).read_text(encoding="utf-8")
 
 
-def _page(kind: str, name: str, about: Iterable[str], score: float, most: str, body: Iterable[str]) -> bytes:
+def _page(kind: str, name: str, about: Iterable[str], score: str, most: str, body: Iterable[str]) -> bytes:
     """Fill in the template. `body` is HTML."""
     picture_scripts, picture_style = picture.sources()
     page = Template(_file("page.html")).substitute(
@@ -63,7 +65,7 @@ def _page(kind: str, name: str, about: Iterable[str], score: float, most: str, b
         style=_file(STYLE),
         name=text(name),
         about="".join(f'<p class="soft">{text(line)}</p>' for line in about),
-        score=f"{score:g}",
+        score=score,
         most=most,
         body="\n".join(body),
     )
@@ -77,7 +79,13 @@ def _feedback(g: Grade, grading: Grading, folder: Path | None) -> bytes:
     if not g.reason:
         body += [_test_section(t, grading, folder) for t in g.tests if t.failures or t.warnings]
         body += [_hunt_section(found, grading) for found in g.hunted]
-    return _page("feedback", g.name, [*describe_submission(g), *how], g.score, f"{g.max_score:g} points", body)
+    score = "\u2013" if could_not_be_graded(g) else f"{g.score:g}"
+    return _page("feedback", _title(g), [*describe_submission(g), *how], score, f"{g.max_score:g} points", body)
+
+
+def _title(g: Grade) -> str:
+    """The names of a submission's students, as far as they are known. Canvas's "doejane" is no name to show."""
+    return g.names or (g.student if g.platform == "moodle" else "") or g.name
 
 
 def _table(name: str, heads: Sequence[str], rows: Sequence[str]) -> str:
@@ -137,14 +145,12 @@ def _failure(f: Failure, trials: int, grading: Grading, folder: Path | None) -> 
     return f'<div class="failure">{"".join(parts)}</div>'
 
 
-def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, people: str = "") -> None:
-    """Write the pages of all submissions and of the class, with names and without. Raises OSError.
-
-    `people` is a part of the class page with names (`describe_people`).
-    """
+def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Agenda) -> None:
+    """Write the pages of all submissions and of the class, with names and without. Raises OSError."""
+    grades = list(map(on_class_scale, grades))
     for g in grades:
         replace_file(out / g.name / "feedback.html", _feedback(g, grading, out / g.name))
-    replace_file(out / "index.html", _class_page(grades, grading, people, named=True))
+    replace_file(out / "index.html", _class_page(grades, grading, _agenda(agenda), named=True))
     anonymous = out / "anonymous"
     shutil.rmtree(anonymous, ignore_errors=True)
     anonymous.mkdir()
@@ -154,39 +160,43 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, people: st
     replace_file(anonymous / "index.html", _class_page(hidden, grading, "", named=False))
 
 
-def _class_page(grades: Sequence[Grade], grading: Grading, people: str, *, named: bool) -> bytes:
+def _class_page(grades: Sequence[Grade], grading: Grading, agenda: str, *, named: bool) -> bytes:
     """The class page, whose lists are in the order of `grades`."""
     tests = [t.test for t in grades[0].tests]
     pages = {g.name: f"{quote(g.name)}/feedback.html" if named else f"{g.name}.html" for g in grades}
-    links = {name: f'<a href="{text(page)}">{text(name)}</a>' for name, page in pages.items()}
+    links = {g.name: f'<a href="{text(pages[g.name])}">{text(g.names or g.name)}</a>' for g in grades}
     look = [f"{links[g.name]}: {text(remark)}" for g in grades for remark in g.look]
+    unchecked = [f"{links[g.name]}: {text(rules)}" for g in grades if (rules := unchecked_rules(g))]
     most = max(g.max_score for g in grades)
     lab = next((f"; lab {g.lab}" for g in grades if g.lab), "")
     trials = f"{counted(grading.all_trials, 'trial')} of each test in {MODES[grading.mode]}"
     about = f"{counted(len(grades), 'submission')}; {trials}{lab}"
     body = [
-        people,
+        agenda,
         _list("To be looked at by a human", look),
         f'<div class="columns"><section><h2>Scores</h2>{_histogram([g.score for g in grades], most or 1.0)}</section>',
         f'<section><h2>How many passed each test</h2><div class="bars">{_bars(grades, tests)}</div></section></div>',
         _failures(grades, tests, links),
-        _submissions(grades, tests, links, named),
+        _submissions(grades, tests, pages, named),
+        _list("Rules of the paper that were not checked", unchecked if named else []),
         f"<script>{_file(SCRIPT)}</script>",
     ]
     median = statistics.median(g.score for g in grades)
-    return _page("class", f"Raft lab, part {grading.parts}", [about], median, f"{most:g} points (median)", body)
+    title = f"Raft lab, {parts_in_words(tests)}"
+    return _page("class", title, [about], f"{median:g}", f"{most:g} points (median)", body)
 
 
-def describe_people(messages: Sequence[Message], missing: Sequence[str], similar: Sequence[Sequence[str]]) -> str:
-    """The students to contact, those who handed in nothing, and equal submissions."""
-    to_write = [
+def _agenda(agenda: Agenda) -> str:
+    to_contact = [
         f'<a href="{text(quote(m.submission))}/feedback.html">{text(m.to)}</a>{_mail(m)}: {text(m.text)}'
-        for m in messages
+        for m in agenda.to_contact
     ]
+    similar = [text(", ".join(group)) for group in agenda.similar]
     return (
-        _list("Students to contact", to_write)
-        + _list("Handed in nothing", [text(", ".join(missing))])
-        + _list("The same code except for names, comments and layout", [text(", ".join(group)) for group in similar])
+        _list("Questions to answer before you upload", list(map(text, agenda.questions)))
+        + _list("Students to contact", to_contact)
+        + _list("Handed in nothing", [", ".join(text(m.to) + _mail(m) for m in agenda.missing)])
+        + _list("The same code except for names, comments and layout", similar)
     )
 
 
@@ -263,8 +273,8 @@ def _failures(grades: Sequence[Grade], tests: Sequence[str], links: dict[str, st
     return f"<section><h2>Kinds of failure</h2>{_table('failures', heads, rows)}</section>"
 
 
-def _submissions(grades: Sequence[Grade], tests: Sequence[str], links: dict[str, str], named: bool) -> str:
-    students = any(g.student for g in grades)
+def _submissions(grades: Sequence[Grade], tests: Sequence[str], pages: dict[str, str], named: bool) -> str:
+    students = any(g.names or g.student for g in grades)
     texts = ["submission", *["student", "id"] * students]
     heads = [f'<th><button type="button">{heading}</button></th>' for heading in texts]
     for heading in ("score", *(test.removeprefix("Test") for test in tests)):
@@ -273,9 +283,10 @@ def _submissions(grades: Sequence[Grade], tests: Sequence[str], links: dict[str,
     rows = []
     for g in grades:
         late = ' <span class="pill part">late</span>' if g.late else ""
-        cells = [f'<td class="text">{links[g.name]}{late}</td>']
-        cells += [f"<td>{text(g.student)}</td><td>{text(g.id)}</td>"] * students
-        cells.append(f'<td class="number" data-value="{g.score:g}">{g.score:g}</td>')
+        cells = [f'<td class="text"><a href="{text(pages[g.name])}">{text(g.name)}</a>{late}</td>']
+        cells += [f"<td>{text(g.names or g.student)}</td><td>{text(g.id)}</td>"] * students
+        score = "\u2013" if could_not_be_graded(g) else f"{g.score:g}"
+        cells.append(f'<td class="number" data-value="{g.score:g}">{score}</td>')
         for t in g.tests:
             cells.append(f'<td class="number {_state(t)}" data-value="{t.score:g}">{t.passed}/{t.trials}</td>')
         cells.append(f'<td class="text soft">{text((g.reason or first_failure(g))[:160])}</td>')

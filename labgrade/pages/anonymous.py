@@ -28,7 +28,7 @@ def _hide(g: Grade, own: str) -> Grade:
     """
     file = g.path.rpartition("/")[2]
     names = {g.name, g.student, g.id, without_suffix(file), without_suffix(parse_name(file).file)}
-    names |= {word for word in re.split(r"\W+", g.student) if len(word) > 2}
+    names |= {word for word in re.split(r"\W+", f"{g.student} {g.names}") if len(word) > 2}
     found = "|".join(map(re.escape, sorted(filter(names_a_person, names), key=len, reverse=True))) or r"(?!)"
     whole_words = re.compile(rf"(?<![^\W_])(?:{found})(?![^\W_])", re.IGNORECASE)  # an underscore separates words
 

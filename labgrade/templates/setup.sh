@@ -3,6 +3,7 @@
 # To try it elsewhere, set AUTOGRADER_ROOT to a folder that stands for /autograder.
 set -euo pipefail
 root=${AUTOGRADER_ROOT:-/autograder}
+export DEBIAN_FRONTEND=noninteractive # otherwise tzdata, which Python needs, asks for a region and waits
 
 # Python 3.11 or newer. Ubuntu 22.04 offers a release candidate of 3.11, which can crash.
 is_suitable() {

@@ -8,17 +8,28 @@ from unittest.mock import MagicMock
 import pytest
 
 from labgrade.graded import Block
+from labgrade.policy import Grading
 from labgrade.process import Processes
 from labgrade.protocol import Run
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
 
 
-def judge_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let each trial have its record at once: it has passed if the solution's file mentions RequestVote."""
+def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None:
+    """Let each trial have its record at once: it has passed if the solution's file mentions RequestVote.
 
-    def start(self: Processes, block: Block, copy: Path, run: Run) -> MagicMock:
-        passes = "RequestVote" in (copy / block.graded.submission.solution).read_text()
+    A solution whose code is `except_for` runs as usual.
+    """
+    start_process = Processes.start
+
+    def choose_no_sandbox(self: Processes, grading: Grading, out: Path) -> None:
+        self.grading, self.line = grading, "no sandbox, because no process is started"
+
+    def start(self: Processes, block: Block, copy: Path, run: Run) -> object:
+        code = (copy / block.graded.submission.solution).read_text()
+        if code == except_for:
+            return start_process(self, block, copy, run)
+        passes = "RequestVote" in code
         self.plan(block, run, block.left, str(copy))
         (run.box / "report").mkdir()
         with (run.box / "report" / RECORDS).open("wb") as file:
@@ -30,4 +41,6 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
                 file.write(to_line(record) + b"\n")
         return MagicMock()  # a process that has ended
 
+    if not except_for:
+        monkeypatch.setattr(Processes, "__init__", choose_no_sandbox)
     monkeypatch.setattr(Processes, "start", start)

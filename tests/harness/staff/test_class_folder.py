@@ -15,6 +15,7 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.class_folder import read_class
+from labgrade.grade_texts import Agenda
 from labgrade.grades import Failure, Grade, TestGrade
 from labgrade.grades_folder import GradesFolder, read_submissions
 from labgrade.pages import write_pages
@@ -242,13 +243,13 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
         test = TestGrade("TestX2A", 0, 1, 0, 10, [failure])
         reason = f"the zip holds {name}_1.py and {name}_2.py" if name == "Kim" else ""
         path = f"{tmp_path}/{name}.py"
-        grades.append(Grade(name, path, score, 10, name, digest=name, reason=reason, look=[name], tests=[test]))
-    write_pages(tmp_path, grades, Grading())
+        grades.append(Grade(name, path, score, 10, digest=name, reason=reason, look=[name], tests=[test], names=name))
+    write_pages(tmp_path, grades, Grading(), Agenda())
     index = (tmp_path / "anonymous/index.html").read_text()
     pages = "".join(page.read_text() for page in (tmp_path / "anonymous").iterdir())
     assert not re.search(r"\b(Ben|Kim|Lea)\b|_(ada|ben|kim|lea)_", pages, re.IGNORECASE)
     assert "no leader at raft.py:3" in pages  # although that word contains Lea's name
-    scores = re.findall(r'data-value="(\d)">\1<', index.partition("<tbody>")[2])
+    scores = re.findall(r'class="number" data-value="(\d)"', index.partition("<tbody>")[2])
     assert sorted(scores) == ["0", "1", "2", "3"] != scores  # sorted by number, not by name
     rows = re.findall(r'<tr><td class="text"><a href="(submission-\d)', index)
     assert rows == sorted(rows)

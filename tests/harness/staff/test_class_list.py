@@ -4,23 +4,19 @@ from __future__ import annotations
 
 import csv
 import io
-import json
-from dataclasses import asdict
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
-from labgrade.__main__ import main
-from labgrade.class_folder import read_class
-from labgrade.gradebooks import score_column, write_scores
+from labgrade.gradebooks import scores_of_students, write_scores
 from labgrade.grades import Grade
-from labgrade.grades_folder import GradesFolder
-from labgrade.policy import Grading, GradingError
+from labgrade.lateness import is_late
+from labgrade.policy import GradingError
 from labgrade.roster import Roster
-from labgrade.students import find, match
+from labgrade.score_column import ScoreColumn
+from labgrade.students import Matches, add_groups, find, match
 from labgrade.submissions import Submission
-from test_submissions import MAKE
 
 NAMES = ["Ada Bos", "Björn Eng", "Chloé D'Arcy", "Šime Ng"]  # the last one handed in nothing
 SCORES = [30.0, 25.0, 0.0]  # out of 40 points
@@ -112,6 +108,22 @@ SPELLINGS: dict[str, tuple[list[list[str]], str, str, str]] = {  # a table, its 
 }
 
 
+def submissions(grades: Iterable[Grade]) -> list[Submission]:
+    return [Submission(Path(g.path), g.name, g.student, g.id, platform=g.platform, digest=g.name) for g in grades]
+
+
+def matched(grades: Iterable[Grade], roster: Roster | None) -> Matches:
+    return match(submissions(grades), roster)
+
+
+def upload(folder: Path, roster: Roster, grades: Iterable[Grade], assignment: str = "") -> tuple[bytes, list[str]]:
+    """Return the file with the scores, and what is left to do by hand."""
+    by_name, column = {g.name: g for g in grades}, ScoreColumn(roster, assignment)
+    cells, advice = scores_of_students(roster, column, matched(by_name.values(), roster), by_name)
+    write_scores(folder / "scores.csv", roster, column, cells)
+    return (folder / "scores.csv").read_bytes(), advice
+
+
 def submitted(kind: str) -> dict[str, Grade]:
     """Return the grades of three students, whose files are named as on the platform."""
     files = {
@@ -135,31 +147,69 @@ def test_scores_are_written_in_the_format_of_the_class_list(tmp_path: Path, spel
     data = text.getvalue().encode(encoding, errors="replace")
     roster = Roster(data, "class.csv")
     grades = submitted(spelling.partition(" ")[0])
-    matches = match(grades.values(), roster)
-    assert matches.notes == []
-    assert (
-        write_scores(tmp_path / "scores.csv", roster, matches, grades, "Raft (4711)" if "Canvas" in spelling else "")
-        == []
-    )
-    written = (tmp_path / "scores.csv").read_bytes()
-    assert written[:2] == data[:2]
+    assert matched(grades.values(), roster).questions == []
+    written, advice = upload(tmp_path, roster, grades.values(), "Raft (4711)" if "Canvas" in spelling else "")
+    assert advice == []
+    assert written.startswith(roster.mark)
     assert (b"\r" in written) == ("\r" in newline)
-    back = list(csv.reader(io.StringIO(written.decode(encoding), newline=""), delimiter=separator))
-    changes = [
-        new
-        for old, row in zip(table, back, strict=True)
-        for o, new in zip([*old, "", ""], row, strict=False)
-        if o != new
-    ]
+    back = Roster(written, "scores.csv")
+    assert (back.separator, back.header) == (separator, 0)
+    assert [s.who for s in back.students] == [s.who for s in roster.students[:3]]
+    column = ScoreColumn(back, "").index
     scaled = ["75", "62,5" if "100,00" in text.getvalue() else "62.5", "0"]
     expected = scaled if spelling.startswith(("Moodle", "Canvas")) else ["30", "25", "0"]
-    assert [change for change in changes if change not in ("Score", "")] == expected
+    assert [back.cell(s.row, column) for s in back.students] == expected
+    if spelling.startswith("Moodle"):  # identifier, name, address, grade, and the time of the last grade
+        assert sorted(len(cell) for cell in back.rows[3])[:2] == [1, 1]
+        assert len(back.titles) == 5
+
+
+def test_upload_for_canvas_has_no_other_assignment_and_no_excused_student(tmp_path: Path) -> None:
+    """Canvas imports every cell, so an old or empty one would change a grade that was entered after the export."""
+    table = canvas()
+    table[3][6] = "EX"
+    roster = Roster("\n".join(map("|".join, table)).encode(), "class.csv")
+    assert upload(tmp_path, roster, submitted("Canvas").values(), "Raft")[0].decode().splitlines() == [
+        "Student|ID|SIS User ID|SIS Login ID|Section|Raft (4711)",
+        "    Points Possible|||||100.00",
+        "Bos, Ada|70|U0|s0|Section 1|75",
+        "D'Arcy, Chloé|72|U2|s2|Section 1|0",
+    ]
+
+
+def test_upload_for_moodle_has_no_comments_and_the_list_may_have_a_long_text(tmp_path: Path) -> None:
+    header = "Identifier,Full name,Status,Grade,Maximum Grade,Online text,Last modified (grade),Feedback comments"
+    row = f'Participant 70,Ada Bos,Submitted,,80,{"x" * 200_000},"Friday, 18 December 2026, 9:15 PM",- see my mail'
+    written, _ = upload(tmp_path, Roster(f"{header}\n{row}\n".encode(), "class.csv"), submitted("Moodle").values())
+    assert written.decode().splitlines() == [
+        "Identifier,Full name,Grade,Last modified (grade)",
+        'Participant 70,Ada Bos,60,"Friday, 18 December 2026, 9:15 PM"',
+    ]
+
+
+def test_scores_do_not_go_to_the_only_assignment_if_the_policy_names_another() -> None:
+    roster = Roster(b"Student,ID,Section,Essay (11)\nPoints Possible,,,10\nAda Bos,70,1,\n", "class.csv")
+    with pytest.raises(GradingError, match=r"the column for the scores: 'Essay \(11\)'"):
+        ScoreColumn(roster, "Raft (4711)")
+
+
+@pytest.mark.parametrize("separator", ",;\t")
+def test_unknown_column_is_named_and_does_not_move_the_header(separator: str) -> None:
+    text = "Name;Kennung\nAda Bos;75893910\nBen Eng;16616417\nEva Ng;55500011\n".replace(";", separator)
+    roster = Roster(text.encode(), "class.csv")
+    assert [student.name for student in roster.students] == ["Ada Bos", "Ben Eng", "Eva Ng"]
+    (note,) = roster.unknown_columns("")
+    assert note.startswith("class.csv: ignored the unknown columns 'Kennung'. The grader understands Name, First name")
+    assert roster.unknown_columns("Kennung") == []
 
 
 @pytest.mark.parametrize("row", ["Total,,,90", "Class average,,,30", "Mittelwert:,,,30", ",Total,,90"])
 def test_rows_with_sums_or_averages_are_not_students(row: str) -> None:
     roster = Roster(f"Name,ID,Email,Score\nMax Sum,1001,,\n{row}\n".encode(), "class.csv")
     assert [student.name for student in roster.students] == ["Max Sum"]
+
+
+GUESSED = "check these students, whose files have only a part of the name:"
 
 
 def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None:
@@ -171,51 +221,83 @@ def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None
         grades = {
             name: Grade(name, f"{name}.py", score, 40.0) for name, score in (("ada", 30.0), ("Chloé D'Arcy", 25.0))
         }
-        matches = match(grades.values(), roster)
-        write_scores(tmp_path / "scores.csv", roster, matches, grades, "")
-        rows = list(csv.reader((tmp_path / "scores.csv").read_text().splitlines()))
-        assert [row[2] for row in rows[1:5]] == expected
-        assert matches.notes == ["class.csv: check these students, whose files have a part of the name: ada (Ada Bos)"]
+        matches = matched(grades.values(), roster)
+        scores = dict(csv.reader(upload(tmp_path, roster, grades.values())[0].decode().splitlines()))
+        assert [scores.get(name, "") for name in NAMES] == expected
+        assert matches.questions[0] == f"{GUESSED} ada (Ada Bos)"
         if size == 2:
-            assert find("björn", grades.values(), matches) == "ada"
-            assert find("ŠIME", grades.values(), matches) == "Chloé D'Arcy"
+            assert find("björn", submissions(grades.values()), matches) == "ada"
+            assert find("ŠIME", submissions(grades.values()), matches) == "Chloé D'Arcy"
 
 
 def grade(name: str, score: float = 1.0) -> Grade:
     return Grade(name, f"in/{name}.py", score, 1.0)
 
 
+TWO_ADAS = "Ada Bos,1001,abos@x.example\nAda Eng,1002,aeng@x.example"
+NAMESAKES = "Ada Bos,1001,\nAda Bos,1002,"
+ACCENTS = "Maria Silva,1001,\nMária Silva,1002,"
+
+
 @pytest.mark.parametrize(
-    ("rows", "name", "note"),
+    ("rows", "name", "id", "question"),
     [
-        ("Ada Bos,1001\nAda Eng,1002", "ada", "class.csv: ada may belong to Ada Bos (row 2), Ada Eng (row 3): name the file after the student's ID"),
-        ("Ada Bos,1001\nAda Bos,1002", "bos_ada", "class.csv: bos_ada may belong to Ada Bos (row 2), Ada Bos (row 3): name the file after the student's ID"),
-        ("Ada Bos,1001\nAda Bos,1002", "raft_1002", ""),
-        ("Ada Bos,2\nAda Eng,1002", "ada_eng_2", ""),
-        ("Ada Bos,1001\nAda Eng,1002", "ben", "class.csv has no student for ben"),
-        ("Li Na,1001\nLina Bos,1002", "raft_lina", "class.csv: check these students, whose files have a part of the name: raft_lina (Lina Bos)"),
+        (TWO_ADAS, "ada", "", "nobody gets the score of ada: it may belong to Ada Bos (row 2), Ada Eng (row 3). `assign`"),
+        (TWO_ADAS, "ben", "", "class.csv has no student for ben"),
+        (TWO_ADAS, "ada_bos_1002", "", "'ada bos' fits Ada Bos (row 2), but '1002' fits Ada Eng (row 3)"),
+        (TWO_ADAS, "bos_1002", "", "'1002' fits Ada Eng (row 3), but 'bos' fits Ada Bos (row 2)"),
+        (TWO_ADAS, "1001 aeng@x.example", "", "'1001' fits Ada Bos (row 2), but 'aeng x example' fits Ada Eng (row 3)"),
+        (TWO_ADAS, "ada_1002", "1002", ""),
+        (NAMESAKES, "bos_ada", "", "it may belong to Ada Bos (row 2), Ada Bos (row 3)"),
+        (NAMESAKES, "raft_1002", "1002", ""),
+        (NAMESAKES, "ada_bos_1002", "1002", ""),
+        (ACCENTS, "Maria Silva", "1001", ""),
+        (ACCENTS, "raft_silva_ma\u0301ria", "1002", ""),
+        (ACCENTS, "Marìa Silva", "", "it may belong to Maria Silva (row 2), Mária Silva (row 3)"),
+        ("Ada Maria Bos,1001,\nMaria Bos,1002,", "raft_ada_maria_bos", "1001", ""),
+        ("Ada Bos,2,\nAda Eng,1002,", "ada_eng_2", "1002", ""),
+        ("Li Na,1001,\nLina Bos,1002,", "raft_lina", "1002", f"{GUESSED} raft_lina (Lina Bos)"),
     ],
 )  # fmt: skip
-def test_submission_with_ambiguous_student_is_reported(rows: str, name: str, note: str) -> None:
-    matches = match([grade(name)], Roster(f"Name,ID\n{rows}".encode(), "class.csv"))
-    assert matches.notes == [note] * bool(note)
-    assert bool(matches.students) == (not note or "check" in note)
+def test_all_clues_in_a_file_name_must_point_to_one_student(rows: str, name: str, id: str, question: str) -> None:
+    matches = matched([grade(name)], Roster(f"Name,ID,Email\n{rows}".encode(), "class.csv"))
+    assert [student.ids[0] for student in matches.students.get(name, ())] == [id] * bool(id)
+    assert [question in asked for asked in matches.questions] == [True] * bool(question)
+
+
+def test_partners_may_write_both_names() -> None:
+    roster = Roster(b"Name,Group\nAda Bos,1\nBen Eng,1\nCleo Ng,2\n", "class.csv")
+    matches = matched([grade("ada_bos_ben_eng"), grade("ada_bos_cleo_ng")], roster)
+    assert list(matches.students) == ["ada_bos_ben_eng"]
+
+
+def test_groups_of_another_table_are_added_by_number_or_name() -> None:
+    roster = Roster("\n".join(map("|".join, canvas())).encode(), "class.csv")
+    rows = (
+        "Adelheid Bos,70,U0,s0,1,Team 1,5,\nBjörn Eng,,,,1,Team 1,5,\nŠime Ng,73,U3,s3,1,,,\nDan Roe,80,,,1,Team 2,6,"
+    )
+    header = "name,canvas_user_id,user_id,login_id,sections,group_name,canvas_group_id,group_id"
+    add_groups(roster, Roster(f"{header}\n{rows}".encode(), "groups.csv"))
+    assert [student.group for student in roster.students] == ["Team 1", "Team 1", "", ""]
+    assert roster.notes == ["groups.csv: no single student of class.csv fits Dan Roe (row 5)"]
+    with pytest.raises(GradingError, match="groups.csv has no column that is called Group"):
+        add_groups(roster, Roster(b"Name\nAda Bos\n", "groups.csv"))
 
 
 @pytest.mark.parametrize("typed", ["al-sayed", "Sayed", "Al-Sayed Fatima", "fatima al"])
 def test_submission_is_found_by_a_surname_with_a_hyphen(typed: str) -> None:
     grades = [Grade(f"{k}", "", 1.0, 1.0, name) for k, name in enumerate(["Ada Bos", "Fatima Al-Sayed"])]
-    assert find(typed, grades, match(grades, None)) == "1"
+    assert find(typed, submissions(grades), Matches()) == "1"
 
 
 def test_middle_name_does_not_make_a_beginning_ambiguous() -> None:
     grades = [Grade(name, "", 1.0, 1.0, name) for name in ("Ada Maria Bos", "Maria Eng")]
-    assert find("maria", grades, match(grades, None)) == "Maria Eng"
+    assert find("maria", submissions(grades), Matches()) == "Maria Eng"
 
 
 @pytest.mark.parametrize("login", ["ada.bos", "ada-bos"])
 def test_file_may_have_the_parts_of_a_login_in_another_order(login: str) -> None:
-    matches = match([grade("bos_ada")], Roster(f"Username\n{login}\n".encode(), "class.csv"))
+    matches = matched([grade("bos_ada")], Roster(f"Username\n{login}\n".encode(), "class.csv"))
     assert [student.label for student in matches.students["bos_ada"]] == [login]
 
 
@@ -229,6 +311,8 @@ def test_file_name_without_letters_belongs_to_no_student(tmp_path: Path) -> None
 PARTICIPANTS = b"Identifier,Full name,Status\nParticipant 70,John O'Brien,Submitted\nParticipant 71,Ada Bos,Submitted\n"
 ADDRESSES = b"Identifier,Full name,Email,Status\nParticipant 70,Ben Eng,al@x.example,Submitted\n"
 SEATS = b"Name,Email,Seat\nAda Bos,a@x.example,Seat 12\nBen Eng,b@x.example,Seat 70\n"
+GRADEBOOK = b"Student,ID,SIS User ID,Section\nPoints Possible,,,\nAda Bos,70,71,1\nBen Eng,71,70,1\n"
+NUMBERS = b"Name,ID\nAda Bos,70\nBen Eng,31007\n"
 REGISTRAR = b"Name,ID\nJohn O'Brien,s1001\nAda Maria Bos Cruz,s1002\n"
 
 
@@ -243,11 +327,19 @@ REGISTRAR = b"Name,ID\nJohn O'Brien,s1001\nAda Maria Bos Cruz,s1002\n"
         (REGISTRAR, "moodle", "John OBrien", "70", "John O'Brien"),  # this class list has no numbers of the platform
         (REGISTRAR, "canvas", "boscruzadamaria", "70", "Ada Maria Bos Cruz"),
         (REGISTRAR, "canvas", "", "anon_aB3xY", ""),
+        (PARTICIPANTS, "moodle", "Ada Bos", "70", ""),
+        (GRADEBOOK, "canvas", "bosada", "70", "Ada Bos"),  # only the column ID has Canvas's numbers
+        (GRADEBOOK, "canvas", "engben", "70", ""),
+        (GRADEBOOK, "canvas", "bosada", "99", ""),  # a namesake who has left the course
+        (GRADEBOOK, "canvas", "team1", "70", "Ada Bos"),
+        (NUMBERS, "canvas", "bosadamaria", "70", "Ada Bos"),
+        (NUMBERS, "canvas", "engben", "70", ""),  # Ada's student number is Ben's number in Canvas
+        (NUMBERS, "canvas", "roedan", "70", ""),  # or the number of somebody who is not in the list
     ],
 )
 def test_student_of_an_exported_file(rows: bytes, platform: str, student: str, id: str, expected: str) -> None:
     g = Grade("x", "x", 1.0, 1.0, student, id, platform)
-    found = match([g], Roster(rows, "class.csv")).students.get("x", [])
+    found = matched([g], Roster(rows, "class.csv")).students.get("x", [])
     assert [student.name for student in found] == [expected] * bool(expected)
 
 
@@ -257,19 +349,19 @@ def test_student_of_an_exported_file(rows: bytes, platform: str, student: str, i
 )
 def test_student_of_a_folder(path: str, expected: str) -> None:
     roster = Roster(b"Name,Email\nAda Bos,ada@x.example\nAda Eng,eng@x.example\n", "class.csv")
-    matches = match([Grade("x", path, 1.0, 1.0)], roster)
-    assert ([s.name for s in matches.students.get("x", [])], matches.notes) == ([expected], [])
+    matches = matched([Grade("x", path, 1.0, 1.0)], roster)
+    assert ([s.name for s in matches.students.get("x", [])], matches.questions) == ([expected], [])
 
 
 def test_number_of_the_lab_is_no_group() -> None:
     roster = Roster(b"Name,Group\nAda Bos,Lab 2\nBen Eng,Lab 2\n", "class.csv")
-    matches = match([grade("lab_2_ada_bos"), grade("lab_2_ben_eng")], roster)
+    matches = matched([grade("lab_2_ada_bos"), grade("lab_2_ben_eng")], roster)
     assert [[s.name for s in found] for found in matches.students.values()] == [["Ada Bos"], ["Ben Eng"]]
 
 
 def test_students_with_a_dash_as_their_group_share_no_score() -> None:
     roster = Roster(b"Name,Group\nAda Bos,-\nBen Eng,-\n", "class.csv")
-    assert [s.name for s in match([grade("ada_bos")], roster).students["ada_bos"]] == ["Ada Bos"]
+    assert [s.name for s in matched([grade("ada_bos")], roster).students["ada_bos"]] == ["Ada Bos"]
 
 
 def test_user_names_and_sections_are_not_identifiers_of_moodle(tmp_path: Path) -> None:
@@ -277,8 +369,9 @@ def test_user_names_and_sections_are_not_identifiers_of_moodle(tmp_path: Path) -
     text = "Name,Username,Section,Status,Score\nAda Bos,abos12,Section 1,enrolled,\nBen Eng,beng7,Section 1,enrolled,\n"
     roster = Roster(text.encode(), "class.csv")
     assert [(s.ids, s.late) for s in roster.students] == [(("abos12",), None), (("beng7",), None)]
-    write_scores(tmp_path / "scores.csv", roster, match([grade("abos12")], roster), {"abos12": grade("abos12")}, "")
-    assert "Ada Bos,abos12,Section 1,enrolled,1\n" in (tmp_path / "scores.csv").read_text()
+    assert (
+        upload(tmp_path, roster, [grade("abos12")])[0] == b"Name,Username,Section,Score\nAda Bos,abos12,Section 1,1\n"
+    )
 
 
 def test_worksheet_of_moodle_may_have_a_student_twice() -> None:
@@ -286,7 +379,7 @@ def test_worksheet_of_moodle_may_have_a_student_twice() -> None:
     table = moodle()
     roster = Roster("\n".join(map("|".join, [*table, table[2]])).encode(), "class.csv")
     assert (roster.platform, [s.late for s in roster.students]) == ("moodle", [False, True, False, None, True])
-    matches = match(submitted("Moodle").values(), roster)
+    matches = matched(submitted("Moodle").values(), roster)
     names = [[student.name for student in found] for found in matches.students.values()]
     assert names == [[name] for name in NAMES[:3]]
 
@@ -296,14 +389,14 @@ def test_student_in_two_rows_is_late_if_one_of_them_is(other: str) -> None:
     rows = f"Ada Bos,A,2026-12-01 10:00,2026-12-02 10:00\nAda Bos,B,2026-12-01 10:00,{other}\n"
     groups = "".join(f"Student {k},{'AB'[k % 2]},,\n" for k in range(20))  # too many for a team
     roster = Roster(f"Name,Group,Due,Submitted\n{rows}{groups}".encode(), "class.csv")
-    [submission] = [Submission(Path("ada_bos.py"), "ada_bos")]
-    assert match([submission], roster).is_late(submission)
+    submission = Submission(Path("ada_bos.py"), "ada_bos")
+    assert is_late(submission, match([submission], roster).students["ada_bos"])
 
 
 def test_student_in_two_rows_may_have_an_email_address_in_one_of_them() -> None:
     roster = Roster(b"Name,ID,Email\nAda Bos,70,ada@x.example\nAda Bos,70,\n", "class.csv")
-    matches = match([grade("ada_bos")], roster)
-    assert (list(matches.students), matches.notes) == (["ada_bos"], [])
+    matches = matched([grade("ada_bos")], roster)
+    assert (list(matches.students), matches.questions) == (["ada_bos"], [])
 
 
 def test_canvas_adds_no_student_of_its_own() -> None:
@@ -319,8 +412,7 @@ def test_list_may_have_one_line_in_another_encoding(tmp_path: Path, mark: bytes)
     data = mark + b"Name,Score\nAda Bos,\nBj\xf6rn Eng,\n"
     roster = Roster(data, "class.csv")
     assert [student.name for student in roster.students] == ["Ada Bos", "Bj\u00f6rn Eng"]
-    write_scores(tmp_path / "scores.csv", roster, match([], roster), {}, "")
-    assert (tmp_path / "scores.csv").read_bytes() == data
+    assert upload(tmp_path, roster, [grade("bjorn_eng")])[0] == mark + b"Name,Score\nBj\xf6rn Eng,1\n"
 
 
 def test_truncated_list_in_utf_16_is_reported() -> None:
@@ -337,34 +429,34 @@ def test_only_canvas_adds_a_test_student() -> None:
 def test_capital_student_numbers_are_not_identifiers_of_moodle() -> None:
     """Otherwise the column Status would make this list a worksheet of Moodle, which must have a column for the grade."""
     roster = Roster(b"Name,Student ID,Status\nAda Bos,STU1001,enrolled\nBen Eng,STU1002,enrolled\n", "class.csv")
-    assert (score_column(roster, ""), roster.platform) == (3, "")
+    assert (ScoreColumn(roster, "").index, roster.platform) == (3, "")
 
 
 def test_scores_are_not_written_into_a_column_without_a_name() -> None:
-    assert score_column(Roster(b"Name,,Score\nAda Bos,,\n", "class.csv"), "") == 2
+    assert ScoreColumn(Roster(b"Name,,Score\nAda Bos,,\n", "class.csv"), "").index == 2
 
 
 def test_column_for_scores_must_be_named_if_it_is_unknown() -> None:
     worksheet = Roster("ID,Név,Status,Osztályzat\nRésztvevő 70,Ada Bos,x,\n".encode(), "class.csv")
     with pytest.raises(GradingError, match="the column for the scores: 'ID', 'Név', 'Status', 'Osztályzat'$"):
-        score_column(worksheet, "")
-    assert score_column(worksheet, "Osztályzat") == 3
+        ScoreColumn(worksheet, "")
+    assert ScoreColumn(worksheet, "Osztályzat").index == 3
 
 
-def test_student_has_no_score_before_all_submissions_are_finished(tmp_path: Path) -> None:
+def test_student_has_no_score_before_all_submissions_are_finished() -> None:
     """The missing submission may be the newer one."""
     roster = Roster(b"Name,Score\nAda Bos,7\n", "class.csv")
     finished, unfinished = grade("ada_bos"), grade("raft_ada_bos")
-    write_scores(tmp_path / "scores.csv", roster, match([finished, unfinished], roster), {"ada_bos": finished}, "")
-    assert (tmp_path / "scores.csv").read_text() == "Name,Score\nAda Bos,7\n"
+    matches = matched([finished, unfinished], roster)
+    assert scores_of_students(roster, ScoreColumn(roster, ""), matches, {"ada_bos": finished})[0] == {}
 
 
-def test_two_submissions_of_a_student_need_a_manual_score(tmp_path: Path) -> None:
+def test_student_with_two_different_scores_has_none(tmp_path: Path) -> None:
     roster = Roster(b"Name,Score\nAda Bos,7\n", "class.csv")
-    grades = {g.name: g for g in (grade("ada_bos"), grade("raft_ada_bos", 0.5))}
-    advice = write_scores(tmp_path / "scores.csv", roster, match(grades.values(), roster), grades, "")
-    assert advice == ["enter the score of Ada Bos (row 2) by hand: it may be that of ada_bos, raft_ada_bos"]
-    assert (tmp_path / "scores.csv").read_text() == "Name,Score\nAda Bos,7\n"
+    assert upload(tmp_path, roster, [grade("ada_bos"), grade("raft_ada_bos", 0.5)]) == (
+        b"Name,Score\n",
+        ["Ada Bos (row 2) has no score yet: it may be that of ada_bos or raft_ada_bos"],
+    )
 
 
 @pytest.mark.parametrize(
@@ -384,10 +476,8 @@ def test_two_submissions_of_a_student_need_a_manual_score(tmp_path: Path) -> Non
 )
 def test_score_is_scaled_or_the_maximum_is_reported(tmp_path: Path, maximum: str, score: str) -> None:
     roster = Roster(f'Name,Score,Max points\nAda Bos,,"{maximum}"\nBen Eng,,"{maximum}"\n'.encode(), "class.csv")
-    grades = {name: grade(name, 0.5) for name in ("ada_bos", "ben_eng")}
-    advice = write_scores(tmp_path / "scores.csv", roster, match(grades.values(), roster), grades, "")
-    written = list(csv.reader((tmp_path / "scores.csv").read_text().splitlines()))
-    assert [row[1] for row in written[1:]] == [score, score]
+    written, advice = upload(tmp_path, roster, [grade("ada_bos", 0.5), grade("ben_eng", 0.5)])
+    assert [row[1] for row in csv.reader(written.decode().splitlines()[1:])] == [score, score] * bool(score)
     problem = f"class.csv: {maximum!r} is no maximum score, so scores are missing: write it like 100, and pass the list to `return`"
     assert advice == ([] if score else [problem])
 
@@ -395,9 +485,7 @@ def test_score_is_scaled_or_the_maximum_is_reported(tmp_path: Path, maximum: str
 @pytest.mark.parametrize("maximum", ["1.001", "1,001", "1.001,00"])
 def test_thousands_are_recognized_in_a_list_with_semicolons(tmp_path: Path, maximum: str) -> None:
     roster = Roster(f"Name;Score;Max points\nAda Bos;;{maximum}\n".encode(), "class.csv")
-    g = grade("ada_bos", 0.5)
-    assert write_scores(tmp_path / "scores.csv", roster, match([g], roster), {g.name: g}, "") == []
-    assert (tmp_path / "scores.csv").read_text() == f"Name;Score;Max points\nAda Bos;500,5;{maximum}\n"
+    assert upload(tmp_path, roster, [grade("ada_bos", 0.5)]) == (b"Name;Score\nAda Bos;500,5\n", [])
 
 
 @pytest.mark.parametrize(
@@ -432,6 +520,7 @@ def test_late_flag_is_read_from_moodle_status() -> None:
     [
         (b"PK\x03\x04", "class.csv is a workbook: save it as CSV (UTF-8)"),
         (b"a,b\n1,2\n", "class.csv has no column that is called Name, ID or Email: add a header"),
+        (b'Name,ID\nAda,1\n"Ben,2\nEva,3\n', 'class.csv, row 3: a " is never closed: remove it'),
         (b"Name,ID\n", "class.csv has a header and no students"),
         (
             b"Name,Due,Submitted\nA,1/2/2026,3/4/2026\n",
@@ -447,96 +536,4 @@ def test_invalid_class_list_is_rejected_with_a_reason(data: bytes, complaint: st
 
 def test_formulas_in_a_class_list_are_escaped(tmp_path: Path) -> None:
     roster = Roster(b"Name,ID,Score\n=1+1,+49 5,-3.5\n", "class.csv")
-    write_scores(tmp_path / "scores.csv", roster, match([], roster), {}, "")
-    assert (tmp_path / "scores.csv").read_text().splitlines()[1] == "'=1+1,'+49 5,-3.5"
-
-
-# -- a grading with a class list -------------------------------------------------------------------------------------
-
-
-def stored_submissions(out: Path, paths: list[Path], rows: str, **options: list[str]) -> dict[str, Submission]:
-    """Store submissions with a class list in a grades folder, without running trials."""
-    found, _ = read_class(list(map(str, paths)), out, roster=Roster(rows.encode(), "class.csv"), **options)
-    grades = GradesFolder(out)
-    grades.begin(found, Grading(), ["TestX2A"])
-    grades.close()
-    return {s.name: s for s in found}
-
-
-def test_members_of_a_team_may_hand_in_the_same_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    files, out = [tmp_path / "ada.py", tmp_path / "ben.py"], tmp_path / "out"
-    for file in files:
-        file.write_text((REPOSITORY / "tests/harness/staff/styles/ticker.py").read_text())
-    for group in (8, 7):
-        (tmp_path / "class.csv").write_text(f"Name,Group\nAda Bos,7\nBen Eng,{group}\n")
-        found = stored_submissions(out, files, (tmp_path / "class.csv").read_text())
-        grades = [asdict(Grade(name, str(s.path), 1.0, 1.0)) for name, s in found.items()]
-        (out / "grades.json").write_text(json.dumps({"settings": asdict(Grading()), "submissions": grades}))
-        assert main(["return", str(out), "--roster", str(tmp_path / "class.csv")]) == 0
-        assert ("  ada, ben\n" in capsys.readouterr().out) == (group == 8)
-
-
-DUE = "Name,ID,Due,Submitted\nAda Bos,1001,2026-12-20,2026-12-{}\nBen Eng,1002,2026-12-20,2026-12-19\n"
-
-
-def test_late_option_overrides_dates_of_the_class_list(tmp_path: Path) -> None:
-    files = [tmp_path / "ada.py", tmp_path / "ben.py"]
-    for file in files:
-        file.write_text(MAKE)
-    out, late, timely = tmp_path / "out", DUE.format(21), DUE.format(18)
-    assert [s.late for s in stored_submissions(out, files, late).values()] == [True, False]
-    assert [s.late for s in stored_submissions(out, files, timely).values()] == [False, False]
-    assert [s.late for s in stored_submissions(out, files, timely, late=["1002"]).values()] == [False, True]
-    assert [s.late for s in stored_submissions(out, files, late).values()] == [True, True]
-    assert [s.late for s in stored_submissions(out, files, late, on_time=["BEN ENG"]).values()] == [True, False]
-
-
-def test_extension_in_a_newer_class_list_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    files, out, newer = [tmp_path / "ada.py", tmp_path / "ben.py"], tmp_path / "out", tmp_path / "newer.csv"
-    for file in files:
-        file.write_text("def Make(*a): ...\n")
-    newer.write_text(DUE.format(19))
-    for options, is_reported in ({}, True), ({"late": ["ada"]}, False):  # a person's decision stays
-        found = stored_submissions(out, files, DUE.format(21), **options)
-        assert found["ada"].late
-        grades = [asdict(Grade(name, str(s.path), 8.0, 10.0, late=s.late)) for name, s in found.items()]
-        settings = asdict(Grading(late_penalty=0.2))
-        (out / "grades.json").write_text(json.dumps({"settings": settings, "submissions": grades}))
-        assert main(["return", str(out), "--roster", str(newer)]) == 0
-        told = "`grade` these again, because the class list has changed who is late: ada\n"
-        assert (told in capsys.readouterr().out) == is_reported
-
-
-def test_renamed_files_keep_their_students(tmp_path: Path) -> None:
-    out = tmp_path / "out"
-    before, now = (tmp_path / name for name in ("before", "now"))
-    for folder, names in (
-        (before, ("ada", "Participant_12_assignsubmission_file_raft")),
-        (now, ("1001-v2", "Ben Eng_12_assignsubmission_file_raft")),
-    ):
-        folder.mkdir()
-        for name in names:
-            (folder / f"{name}.py").write_text(f"{MAKE}\n# {folder}")
-    assert list(stored_submissions(out, sorted(before.iterdir()), DUE.format(18))) == ["Participant_12", "ada"]
-    again = stored_submissions(out, sorted(now.iterdir()), DUE.format(18))
-    assert {name: s.student for name, s in again.items()} == {"ada": "Ada Bos", "Participant_12": "Ben Eng"}
-
-
-@pytest.mark.parametrize("is_gone", [False, True])
-def test_file_of_another_group_member_replaces_only_one_that_is_gone(tmp_path: Path, is_gone: bool) -> None:
-    """If Ada's file is still there, the members hand in individually."""
-    ada, ben, rows = tmp_path / "ada.py", tmp_path / "ben.py", "Name,Group\nAda Bos,7\nBen Eng,7\nCleo Ng,7\n"
-    ada.write_text(MAKE)
-    ben.write_text(f"{MAKE}# ben\n")
-    stored_submissions(tmp_path / "out", [ada], rows)
-    if is_gone:
-        ada.unlink()
-    assert list(stored_submissions(tmp_path / "out", [ben], rows)) == ["ada" if is_gone else "ben"]
-
-
-def test_file_that_canvas_names_after_a_group_replaces_the_last_one(tmp_path: Path) -> None:
-    """The number in its name is a member's, and not always the same one's."""
-    rows = "Name,ID,Group\nAda Bos,101,Team 1\nBen Eng,102,Team 1\n"
-    for file in ("team1_101_9001_raft.py", "team1_102_9050_raft.py"):
-        (tmp_path / file).write_text(MAKE)
-        assert list(stored_submissions(tmp_path / "out", [tmp_path / file], rows)) == ["team1_101"]
+    assert upload(tmp_path, roster, [grade("49_5")])[0].splitlines()[1] == b"'=1+1,'+49 5,1"

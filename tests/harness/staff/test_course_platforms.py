@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import browser
+from instant_judge import judge_at_once
 from labgrade import batch
 from labgrade.__main__ import main
 from labgrade.gradebooks import CANVAS, MOODLE
@@ -78,6 +79,10 @@ def hand_in(folder: Path, name: str, number: int) -> None:
             (folder / f"{name}raft.py").write_text("")
 
 
+def has_raft(number: int) -> bool:
+    return kind(number) not in ("essay", "empty")
+
+
 def expected(number: int, late: bool) -> float:
     return 20 * (0.75 if late else 1) if kind(number) in ("good", "zip") else 0
 
@@ -86,7 +91,8 @@ def rows_of(file: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(file.open(encoding="utf-8-sig", newline="")))
 
 
-def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path) -> None:
+def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch, except_for=HOSTILE)
     folder, out = tmp_path / "in", tmp_path / "out"
     folder.mkdir()
     for number, (student, id) in enumerate(CLASS):
@@ -94,13 +100,11 @@ def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path) -> No
     assert main(["grade", *map(str, folder.iterdir()), "--out", str(out), "--policy", str(policy), "--seed", "1"]) == 0
     rows = rows_of(out / "moodle.csv")
     assert tuple(rows[0]) == MOODLE
-    assert len(rows) == 20
-    by_id = {row["Identifier"]: row for row in rows}
-    for number, (student, id) in enumerate(CLASS):
-        row = by_id[f"Participant {id}"]
-        assert (row["Full name"], float(row["Grade"])) == (student, expected(number, late=False))
-        assert row["Last modified (grade)"] == "-"
-        assert bool(row["Feedback comments"]) == (kind(number) not in ("good", "zip"))
+    assert [tuple(row.values()) for row in sorted(rows, key=lambda row: row["Identifier"])] == [
+        (f"Participant {id}", student, f"{expected(n, late=False):g}", "-")
+        for n, (student, id) in enumerate(CLASS)
+        if has_raft(n)
+    ]
     assert not (out / "canvas.csv").exists()
     grades = rows_of(out / "grades.csv")
     assert [row["TestMine2A passed"] for row in grades if row["score"] == "20"] == ["2"] * 6
@@ -109,23 +113,8 @@ def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path) -> No
     assert_anonymous_pages_contain_no_names(out)
 
 
-def test_only_one_file_is_to_be_uploaded_with_a_worksheet_from_moodle(
-    tmp_path: Path, policy: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    essay, worksheet = tmp_path / "Ada Bos_70_assignsubmission_file_essay.txt", tmp_path / "class.csv"
-    essay.write_text("My Raft is good.")
-    worksheet.write_text("Identifier,Full name,Status,Grade,Maximum grade\nParticipant 70,Ada Bos,Submitted,,100\n")
-    grade = ["grade", str(essay), "--out", str(tmp_path / "out"), "--policy", str(policy)]
-    assert main(grade) == 0
-    assert "moodle.csv: before the upload" in capsys.readouterr().out
-    for roster in ["--roster", str(worksheet)], []:  # the class list is kept
-        assert main([*grade, *roster]) == 0
-        printed = capsys.readouterr().out
-        assert "moodle.csv" not in printed
-        assert "scores.csv: it is the class list with the scores" in printed
-
-
-def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path) -> None:
+def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch)
     folder, out = tmp_path / "in", tmp_path / "out"
     folder.mkdir()
     for number, (student, id) in enumerate(CLASS):
@@ -137,8 +126,7 @@ def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path) -> No
     assert tuple(points_possible) == (*CANVAS, "Raft (4711)")
     assert (points_possible["Student"].strip(), points_possible["Raft (4711)"]) == ("Points Possible", "20")
     scores = {row["ID"]: float(row["Raft (4711)"]) for row in rows}
-    assert scores == {str(id): expected(n, n in LATE) for n, (_, id) in enumerate(CLASS)}
-    assert {row["ID"] for row in rows} == {str(id) for _, id in CLASS}
+    assert scores == {str(id): expected(n, n in LATE) for n, (_, id) in enumerate(CLASS) if has_raft(n)}
     late = {row["id"] for row in rows_of(out / "grades.csv") if row["late"]}
     assert late == {str(CLASS[number][1]) for number in LATE}
 
@@ -202,6 +190,7 @@ def assert_anonymous_pages_contain_no_names(out: Path) -> None:
     assert {f"{page.name}" for page in pages} - {"index.html"} == index.links()
 
 
+@pytest.mark.release
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> None:
     (tmp_path / "ann.py").write_text(GOOD)
@@ -245,19 +234,18 @@ def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> 
 # -- tests that belong to the course ---------------------------------------------------------------------------------
 
 
-def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path) -> None:
+@pytest.mark.parametrize("mode", ["sim", *(pytest.param(mode, marks=pytest.mark.release) for mode in ("real", "race"))])
+def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode: str) -> None:
     (tmp_path / "ann.py").write_text(GOOD)
     (tmp_path / "bob.py").write_text(BAD)
     everybody = [f"{tmp_path}/ann.py", f"{tmp_path}/bob.py"]
-    for mode in ("real", "sim", "race"):
-        how = [f"--{mode}"] if mode != "real" else []
-        policy.write_text(policy.read_text().replace('mode = "sim"\n', ""))
-        out = tmp_path / mode
-        how += ["--policy", str(policy), "--trials", "1", "--confirm", "1", "--out", str(out)]
-        assert main(["grade", *everybody, *how, "--seed", "1"]) == 0
-        assert {name: grade["score"] for name, grade in grades_of(out).items()} == {"ann": 20, "bob": 0}
-        (test,) = grades_of(out)["ann"]["tests"]
-        assert (test["passed"], test["trials"]) == (2, 2)
+    policy.write_text(policy.read_text().replace('"sim"', f'"{mode}"'))
+    how = ["--policy", str(policy), "--trials", "1", "--confirm", "1", "--out", str(tmp_path / "out")]
+    assert main(["grade", *everybody, *how, "--seed", "1"]) == 0
+    grades = grades_of(tmp_path / "out")
+    assert {name: grade["score"] for name, grade in grades.items()} == {"ann": 20, "bob": 0}
+    (test,) = grades["ann"]["tests"]
+    assert [test[field] for field in ("passed", "trials", "isolated_passed", "isolated_trials")] == [1, 1, 1, 1]
 
 
 def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path) -> None:
@@ -313,6 +301,7 @@ def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatc
 # -- GitHub ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.release
 def test_github_workflow_grades_with_the_same_policy(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text(MINE)
     file = tmp_path / "policy.toml"

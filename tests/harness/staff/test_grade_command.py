@@ -11,7 +11,6 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 from typing import Any
 
@@ -25,6 +24,7 @@ from labgrade.batch import Counts
 from labgrade.progress import Progress
 from labgrade.protocol import Run
 from labgrade.sandbox import Kind
+from labgrade.scratch import scratch_folder
 from labrun.record import Record
 from sandboxed import needs_sandbox, trouble
 
@@ -132,6 +132,7 @@ HOSTILE = {  # source, and a part of the message in its grade
 }
 
 
+@pytest.mark.release
 @pytest.mark.timeout(400)
 def test_class_with_hostile_submissions_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade two correct submissions and many hostile ones, with one of the lab's tests.
@@ -243,6 +244,12 @@ def small_class(tmp_path: Path) -> list[str]:
     return [str(tmp_path / "carol.py"), str(tmp_path / "dave.py")]
 
 
+def records_of(folder: Path) -> dict[int, dict[str, Any]]:
+    """The records of a submission's only test by trial, without the time that they took."""
+    lines = [line for file in folder.glob("runs/*/box/report/records.jsonl") for line in file.read_text().splitlines()]
+    return {record["trial"]: record | {"elapsed": 0} for record in map(json.loads, lines)}
+
+
 # A grader that is killed when it reads the first record of carol's trials.
 KILLED = """
 import os, signal, sys
@@ -263,36 +270,24 @@ main(sys.argv[1:])
 
 
 @pytest.mark.usefixtures("one_test")
-def test_killed_grading_continues_to_the_same_grades(tmp_path: Path, small_class: list[str]) -> None:
-    how = ["--sim", "--trials", "6", "--seed", "3", "-n", "2"]
+def test_grades_depend_neither_on_a_kill_nor_on_other_submissions(tmp_path: Path, small_class: list[str]) -> None:
+    how = ["--sim", "--trials", "3", "--seed", "3", "-n", "2"]
     command = [sys.executable, "-c", KILLED, "grade", *small_class, *how, "--out", str(tmp_path / "killed")]
     grading = subprocess.run(command, cwd=REPOSITORY, stderr=subprocess.DEVNULL)
     assert grading.returncode == -signal.SIGKILL
     time.sleep(0.5)
     assert not (tmp_path / "killed/grades.csv").exists()
     assert main(["grade", *small_class, *how[:-2], "-n", "1", "--out", str(tmp_path / "killed")]) == 0
-    assert main(["grade", *small_class, *how, "--out", str(tmp_path / "undisturbed")]) == 0
+    for alone in small_class:
+        assert main(["grade", alone, *how, "--out", str(tmp_path / "undisturbed")]) == 0
+    together, alone_records = (records_of(tmp_path / out / "carol") for out in ("killed", "undisturbed"))
+    assert len(together) == 3
+    assert together == alone_records
     for name in ("grades.csv", "carol/results.json", "dave/results.json"):
         assert (tmp_path / "killed" / name).read_text() == (tmp_path / "undisturbed" / name).read_text()
     before = list((tmp_path / "killed").glob("*/runs/*"))
     assert main(["grade", *small_class, *how, "--out", str(tmp_path / "killed")]) == 0
     assert list((tmp_path / "killed").glob("*/runs/*")) == before  # there was nothing left to run
-
-
-@pytest.mark.usefixtures("one_test")
-def test_score_does_not_depend_on_other_submissions(tmp_path: Path, small_class: list[str]) -> None:
-    how = ["--sim", "--trials", "2", "--seed", "3"]
-    assert main(["grade", *small_class, *how, "-n", "2", "--out", str(tmp_path / "together")]) == 0
-    assert main(["grade", small_class[0], *how, "-n", "1", "--out", str(tmp_path / "alone")]) == 0
-    together, alone = (
-        [json.loads(line) for line in file.open()]
-        for out in ("together", "alone")
-        for file in (tmp_path / out).glob("carol/runs/0001/box/report/records.jsonl")
-    )
-    assert len(alone) == 2
-    for record in together + alone:
-        del record["elapsed"]
-    assert together == alone
 
 
 @pytest.mark.usefixtures("one_test")
@@ -306,8 +301,9 @@ def test_correct_submission_keeps_its_points_in_a_hunt(tmp_path: Path, small_cla
 
 @pytest.mark.usefixtures("one_test")
 def test_grades_folder_rejects_another_grading(
-    tmp_path: Path, small_class: list[str], capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, small_class: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    judge_at_once(monkeypatch)
     how = [small_class[1], "--sim", "--trials", "1", "--out", str(tmp_path / "out")]
     assert main(["grade", *how, "--seed", "3"]) == 0
     assert main(["grade", *how, "--seed", "4"]) == 2
@@ -408,18 +404,17 @@ SAME_IN_EACH_SANDBOX = {
 
 
 @pytest.mark.usefixtures("one_test")
+@pytest.mark.release
 @pytest.mark.parametrize("mode", [[], ["--sim"], ["--race"]], ids=["real", "sim", "race"])
 @pytest.mark.parametrize("sandbox", ["user", "none"])
 def test_grades_do_not_depend_on_the_sandbox(sandbox: Kind, mode: list[str]) -> None:
     if sandbox != "none" and trouble(sandbox):
         pytest.skip(trouble(sandbox))
-    with TemporaryDirectory() as name:  # pytest's own folders are closed to other users
-        folder = Path(name)
-        folder.chmod(0o755)
+    with scratch_folder() as folder:  # pytest's own folders are closed to other users
         for submission, (source, _) in SAME_IN_EACH_SANDBOX.items():
             (folder / f"{submission}.py").write_text(source)
         submissions = map(str, folder.glob("*.py"))
-        how = ["--trials", "1", "--sandbox", sandbox, "--out", f"{name}/out"]
+        how = ["--trials", "1", "--sandbox", sandbox, "--out", f"{folder}/out"]
         assert main(["grade", *submissions, *mode, *how]) == 0
         for submission, grade in grades_of(folder / "out").items():
             expected = SAME_IN_EACH_SANDBOX[submission][1]
@@ -428,15 +423,14 @@ def test_grades_do_not_depend_on_the_sandbox(sandbox: Kind, mode: list[str]) -> 
             assert "".join(failures).startswith(expected)
 
 
+@pytest.mark.release
 @pytest.mark.skipif(bool(trouble("user")), reason=trouble("user"))
 def test_class_is_graded_in_user_sandbox() -> None:
-    with TemporaryDirectory() as name:  # pytest's own folders are closed to other users
-        folder = Path(name)
-        folder.chmod(0o755)
+    with scratch_folder() as folder:  # pytest's own folders are closed to other users
         (folder / "good.py").write_text((STYLES / "ticker.py").read_text())
         (folder / "sits.py").write_text("def Make(*a):\n    return Raft()\n" + SITTING)
         (folder / "thief.py").write_text(HOSTILE["uses_the_shipped_raft"][0])
-        command = ["grade", *map(str, folder.glob("*.py")), "--out", f"{name}/out", "--sandbox", "user"]
+        command = ["grade", *map(str, folder.glob("*.py")), "--out", f"{folder}/out", "--sandbox", "user"]
         main([*command, "--sim", "--trials", "2", "--confirm", "1", "--points", "TestManyElections2A=0"])
         assert {name: grade["score"] for name, grade in grades_of(folder / "out").items()} == {
             "good": 20,

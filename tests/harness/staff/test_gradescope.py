@@ -8,15 +8,18 @@ import shutil
 import subprocess
 import zipfile
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock
 
 import pytest
 
+from conftest import REPOSITORY
 from labgrade import autograder
 from labgrade.__main__ import main
-from labgrade.autograder import MEMORY, SECONDS, _is_late, make_zip
+from labgrade.autograder import MEMORY, SECONDS, make_zip
 from labgrade.block_runner import Runner
+from labgrade.lateness import is_late_on_gradescope
 from labgrade.policy import Grading, GradingError
 from sandboxed import needs_sandbox
 from test_grade_command import SITTING
@@ -117,10 +120,21 @@ def test_files_without_a_date_can_be_packed(tmp_path: Path) -> None:
     assert zipfile.ZipFile(tmp_path / "autograder.zip").getinfo("course/test_mine.py").date_time[0] == 1980
 
 
+def test_setup_lets_apt_ask_nothing(tmp_path: Path) -> None:
+    """On a base image without a suitable Python, tzdata would wait for an answer for ever."""
+    apt = tmp_path / "apt-get"
+    apt.write_text('#!/bin/sh\necho "apt: $DEBIAN_FRONTEND"; exit 1\n')
+    apt.chmod(0o755)
+    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/templates/setup.sh")]
+    done = subprocess.run(command, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
+    assert done.stdout == "apt: noninteractive\n"
+
+
 def by_name(results: dict[str, Any]) -> dict[str, dict[str, Any]]:
     return {test["name"]: test for test in results["tests"]}
 
 
+@pytest.mark.release
 @pytest.mark.timeout(400)
 def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) -> None:
     results = gradescope.grade(GOOD, seconds=300, late=True)
@@ -140,6 +154,7 @@ def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) ->
         assert test["output_format"] == "text"
 
 
+@pytest.mark.release
 @pytest.mark.timeout(300)
 def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescope) -> None:
     results = gradescope.grade(BROKEN, seconds=250)
@@ -150,6 +165,7 @@ def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescop
     assert "repeat with: pytest -m 2A -k TestReElection2A --raft raft.py " in test["output"]
 
 
+@pytest.mark.release
 @pytest.mark.timeout(300)
 def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope) -> None:
     seconds = 120
@@ -162,6 +178,7 @@ def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope)
     assert {"died", "timeout", "not_run"} & set(hangs["tags"])  # depends on which limit is reached first
 
 
+@pytest.mark.release
 @pytest.mark.timeout(300)
 def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> None:
     results = gradescope.grade(f"ROOT = {str(gradescope.root)!r}\n{HOSTILE}{SITTING}", seconds=90)
@@ -187,22 +204,27 @@ def test_student_with_an_extension_is_not_late(
     users = [{"id": 1, **({"assignment": {"due_date": date(day)}} if day else {})} for day in extensions]
     metadata = {"created_at": date("07-02"), "assignment": {"due_date": date(due)}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
-    assert _is_late(tmp_path / "metadata.json") == late
+    assert is_late_on_gradescope(tmp_path / "metadata.json") == late
 
 
 def test_default_limits_are_those_of_gradescope() -> None:
     assert (SECONDS, MEMORY) == (600, 768)
 
 
-def test_trials_in_real_time_fit_into_the_memory_together(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_trials_in_real_time_fit_into_the_limits_of_the_container(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Otherwise Gradescope ends the container, and the student has no result."""
-    (tmp_path / "source/course").mkdir(parents=True)
-    (tmp_path / "source/course/policy.json").write_text(json.dumps({"mode": "real"}))
+    monkeypatch.setattr("labgrade.__main__.collect", lambda grading: ["TestInitialElection2A"])
+    assert main(["gradescope", f"{tmp_path}/autograder.zip", "--memory", "500", "--seconds", "1200"]) == 0
+    with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
+        whole.extractall(tmp_path / "source", [name for name in whole.namelist() if name.startswith("course/")])
     (tmp_path / "submission").mkdir()
     used = []
 
     def begin(submissions: object, grading: Grading, out: Path) -> MagicMock:
-        def run(engine: Runner, *how: object) -> None:
+        def run(engine: Runner, *how: Any) -> None:
+            used.append(how[-1] - 7)  # the time at which the trials must end
             used.append(engine.max_blocks("trials", 0) * grading.memory_in_all)
             raise GradingError("this is enough")
 
@@ -210,5 +232,7 @@ def test_trials_in_real_time_fit_into_the_memory_together(tmp_path: Path, monkey
 
     monkeypatch.setattr(autograder, "Batch", begin)
     monkeypatch.setattr(autograder, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(autograder, "time", SimpleNamespace(monotonic=lambda: 7))
     assert autograder.main(tmp_path) == 0
-    assert 0 < used[0] < MEMORY
+    assert SECONDS < used[0] < 1200
+    assert 0 < used[1] < 500

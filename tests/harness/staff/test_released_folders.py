@@ -1,12 +1,16 @@
-"""Folders that the released versions wrote: gradings, a report and a handout. Each archive in `released` has one of each.
+"""Folders that the released versions wrote. They were written by running the release, and reduced to the files that matter.
 
-They were written by running the release, and reduced to the files that matter here. In the gradings, ann's Raft is
-styles/ticker.py and bob's is BOB. The interrupted one was stopped after a few of its trials.
+`released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is styles/ticker.py and bob's is
+BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two gradings with isolated trials.
+Of each pair of gradings, one is finished, and the other was killed after a few of its trials.
 """
 
 from __future__ import annotations
 
+import base64
+import csv
 import json
+import re
 import shutil
 import sys
 import tarfile
@@ -15,12 +19,14 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from instant_judge import judge_at_once
+from labgrade import batch
 from labgrade.__main__ import main
-from labgrade.grades_folder import GradesFolder
-from labgrade.policy import Grading
 from labrun.record import from_line
+from small_course import SmallCourse
 
 STAFF = REPOSITORY / "tests/harness/staff"
+TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
 BOB = "def Make(*a):\n    return 1\n"
 
 
@@ -38,31 +44,116 @@ def test_finished_grading_is_explained(released: Path, capsys: pytest.CaptureFix
     told = capsys.readouterr().out
     assert "bob: 0 of 30 points" in told
     assert "Make must return a Raft with a method GetState" in told
+    (released / "class.csv").write_text("Name\nAnn\nBob\n")
+    assert main(["return", str(released / "finished"), "--roster", str(released / "class.csv")]) == 0
+    assert (released / "finished/scores.csv").read_text() == "Name,Score\nAnn,30\nBob,0\n"
 
 
-def test_interrupted_grading_is_continued(released: Path) -> None:
+def test_interrupted_grading_is_continued_with_its_seed(released: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
     shutil.copyfile(STAFF / "styles/ticker.py", released / "ann.py")
     (released / "bob.py").write_text(BOB)
     out = released / "interrupted"
     assert main(["status", str(out)]) == 0
-    how = ["--sim", "--trials", "2", "--seed", "1", "--confirm", "0", "--sandbox", "none", "-n", "1"]
+    how = ["--sim", "--trials", "2", "--confirm", "0"]
     assert main(["grade", f"{released}/ann.py", f"{released}/bob.py", "--out", str(out), *how]) == 0
-    grades = json.loads((out / "grades.json").read_text())["submissions"]
-    assert {grade["name"]: grade["score"] for grade in grades} == {"ann": 30, "bob": 0}
+    whole = json.loads((out / "grades.json").read_text())
+    assert {grade["name"]: grade["score"] for grade in whole["submissions"]} == {"ann": 30, "bob": 0}
+    assert whole["settings"]["seed"] == 1
 
 
-@pytest.mark.parametrize("released", ["79d03a1"], indirect=True)
-def test_submission_that_a_release_did_not_finish_stays_unfinished(released: Path) -> None:
-    file = released / "finished/grading.json"
-    settings = json.loads(file.read_text())
-    settings["policy"]["confirm"] = 3  # isolated trials, of which ann has none
-    file.write_text(json.dumps(settings))
-    for _ in range(2):
-        folder = GradesFolder(released / "finished")
-        _, others = folder.begin([], Grading(mode="sim", trials=2, seed=1), settings["tests"])
-        folder.close()
-        troubles = {other.submission.name: other.trouble for other in others}
-        assert troubles == {"ann": "an older release did not finish it: grade it again", "bob": ""}
+@pytest.fixture(params=["79d03a1", "b7ef8d7"])
+def course(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
+    """The first of these releases confirmed two trials with three isolated ones. The second had `--confirm 1`."""
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    with tarfile.open(STAFF / f"released/{request.param}-course.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    if request.param == "b7ef8d7":
+        course.write("policy.toml", Path("policy.toml").read_text() + "confirm = 1\n")
+    return course
+
+
+def runs() -> set[Path]:
+    return set(Path("out").glob("*/runs/*"))
+
+
+def old_scores() -> dict[str, float]:
+    return {g["name"]: g["score"] for g in json.loads(Path("finished/grades.json").read_text())["submissions"]}
+
+
+def test_finished_course_keeps_its_results(course: SmallCourse) -> None:
+    """In one of the courses, a submission is called roster.csv, as the grader's copy of the class list is now."""
+    shutil.copytree("finished", "out")
+    before = runs()
+    course.write("class.csv", "Name,ID\nAnn,1\nBob,2\nJane Doe,3\n")
+    course.run("return", "out", "--roster", "class.csv")
+    assert course.scores() == old_scores()
+    course.grade(files="subs/*")
+    assert (course.scores(), runs()) == (old_scores(), before)
+    assert course.upload() == {"Ann": "30", "Bob": "0", "Jane Doe": "15"}
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_and_isolated_trials_stay_separate_numbers(course: SmallCourse) -> None:
+    shutil.copytree("finished", "out")
+    course.grade(files="subs/*")
+    old, new = (
+        list(csv.DictReader(Path(out, "grades.csv").read_text("utf-8-sig").splitlines())) for out in ("finished", "out")
+    )
+    counts = [column for column in old[0] if column.startswith("Test")]
+    assert [[row[column] for column in counts] for row in new] == [[row[column] for column in counts] for row in old]
+    assert "5 of 5 trials passed" in course.run("explain", "out", "ann")
+
+
+def test_interrupted_course_runs_only_what_is_missing(course: SmallCourse) -> None:
+    shutil.copytree("interrupted", "out")
+    before = runs()
+    assert re.search("; (1 of 4|2 of 3) submissions are done", course.run("status", "out"))  # as its release says
+    assert "left out of the files to upload, because trials are missing" in course.run("return", "out")
+    assert "earlier results" not in course.grade(files="subs/*")
+    assert course.scores() == old_scores()
+    assert before < runs()
+    assert not list(Path("out/bob/runs").glob("0002"))
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_without_isolation_give_no_points_alone(course: SmallCourse) -> None:
+    """Ann has passed both trials in her own process, where she could forge them. Her isolated trials fail."""
+    shutil.copytree("interrupted", "out")
+    course.grade("--rule", "share", files="subs/ann.py")
+    (records,) = Path("out/ann/runs/0002").rglob("records.jsonl")
+    assert len(records.read_text().splitlines()) == 3 * len(TESTS)
+    records.write_text(records.read_text().replace('"passed"', '"failed"'))
+    course.run("return", "out")
+    assert course.scores()["ann"] == 0
+
+
+def test_finished_course_gets_more_trials_and_another_test(
+    course: SmallCourse, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree("finished", "out")
+    monkeypatch.setattr(batch, "collect", lambda grading: [*TESTS, "TestBasicAgree2B"])
+    assert "earlier results" not in course.grade("--trials", "4", files="subs/*")
+    assert [(t["passed"], t["trials"]) for t in course.grades()["ann"]["tests"]] == [(4, 4)] * 4
+    assert course.scores()["ann"] == 40
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_copy_of_a_course_is_not_doubled_while_the_original_exists(course: SmallCourse) -> None:
+    """This release stored only the absolute path of each submission."""
+    shutil.copytree("finished", "out")
+    shutil.copytree("subs", "original")
+    for file in Path("out").glob("*/submission.json"):
+        stored = json.loads(file.read_text())
+        original = Path("original", Path(base64.b64decode(stored["path"]).decode()).name).absolute()
+        file.write_text(json.dumps(stored | {"path": base64.b64encode(bytes(original)).decode()}))
+    course.write("subs/bob.py", Path("subs/ann.py").read_text())
+    course.grade(files="subs/*")
+    assert course.scores() == old_scores() | {"bob": 30}
 
 
 def test_records_of_a_report_are_read(released: Path) -> None:

@@ -22,7 +22,6 @@ from instant_judge import judge_at_once
 from labgrade import batch, block_runner, submissions
 from labgrade.__main__ import main
 from labgrade.protocol import Key, Plan, Run, Task
-from labgrade.returning import return_grades
 from sandboxed import needs_sandbox
 from test_grade_command import SITTING, grades_of
 
@@ -202,7 +201,9 @@ def test_grading_continues_after_a_full_disk(
     assert course.passed("ann") == [(2, 2)]
 
 
-def test_internal_error_affects_only_one_submission(course: Course, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_internal_error_affects_only_one_submission(
+    course: Course, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     judge_at_once(monkeypatch)
     everybody = [course.hand_in(f"{name}.py", GOOD) for name in ("ann", "bob")]
     take = submissions.take
@@ -219,9 +220,9 @@ def test_internal_error_affects_only_one_submission(course: Course, monkeypatch:
     bob = grades_of(course.out)["bob"]
     assert bob["score"] == 0
     assert bob["reason"] == "an error in the grader, not in the submission: ValueError: odd \\udcff thing"
-    advice = return_grades(course.out, None)
+    advice = capsys.readouterr().out
     assert "left out of the files to upload, because trials are missing: bob" in advice
-    assert "write to these students:" not in advice
+    assert "write to these students" not in advice
     assert "take_but_bob" in (course.out / "bob/trouble.log").read_text()
     assert json.loads((course.out / "bob/results.json").read_text())["output"] == bob["reason"]
     assert course.grade(*everybody) == 0  # bob is graded again
@@ -230,7 +231,8 @@ def test_internal_error_affects_only_one_submission(course: Course, monkeypatch:
 
 def test_submission_without_make_fails_all_trials(course: Course) -> None:
     assert course.grade(course.hand_in("ann.py", "x = 1\n"), "--confirm", "1") == 0
-    assert course.passed("ann") == [(0, 3)]
+    (test,) = grades_of(course.out)["ann"]["tests"]
+    assert [test[field] for field in ("passed", "trials", "isolated_passed", "isolated_trials")] == [0, 2, 0, 1]
 
 
 def zipped(path: Path) -> None:
@@ -292,6 +294,7 @@ ODD: dict[str, tuple[Callable[[Path], object], float, str]] = {  # creator, scor
 }
 
 
+@pytest.mark.release
 def test_interrupted_grading_of_odd_files_gives_same_grades(course: Course, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, (make, _, _) in ODD.items():
         make(course.folder / name)
@@ -372,9 +375,13 @@ def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: p
         assert complaint in capsys.readouterr().err
 
 
-def test_repeat_command_runs_a_failed_trial_again(course: Course, capfd: pytest.CaptureFixture[str]) -> None:
+def test_repeat_command_runs_a_failed_trial_again(
+    course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     bob = course.hand_in("bob.py", BAD)
-    assert course.grade(bob, how=["--sim", "--trials", "1", "--seed", "3"]) == 0
+    with monkeypatch.context() as patch:
+        judge_at_once(patch)
+        assert course.grade(bob, how=["--sim", "--trials", "1", "--seed", "3"]) == 0
     capfd.readouterr()
     assert main(["repeat", str(course.out), "BOB", "TestInitialElection2A", "--columns"]) == 0
     shown = capfd.readouterr().out
@@ -385,8 +392,12 @@ def test_repeat_command_runs_a_failed_trial_again(course: Course, capfd: pytest.
     assert "there is no test TestX2A among TestInitialElection2A" in capfd.readouterr().err
 
 
-def test_repeat_command_draws_a_picture_of_any_trial(course: Course, capfd: pytest.CaptureFixture[str]) -> None:
-    assert course.grade(course.hand_in("bob.py", BAD), how=["--sim", "--trials", "2", "--seed", "3"]) == 0
+def test_repeat_command_draws_a_picture_of_any_trial(
+    course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        judge_at_once(patch)
+        assert course.grade(course.hand_in("bob.py", BAD), how=["--sim", "--trials", "2", "--seed", "3"]) == 0
     (records,) = (course.out / "bob").glob("runs/*/box/report/records.jsonl")
     records.write_bytes(records.read_bytes().splitlines(keepends=True)[1])  # as if only the second trial had failed
     assert main(["repeat", str(course.out), "bob", "--picture"]) == 0

@@ -1,0 +1,189 @@
+"""The commands that change the results of a class: grade, regrade, return, remove and assign.
+
+Each one ends by computing all grades again from the records of the trials, the class list and the staff's decisions,
+and by writing every page and upload. So these files never disagree with each other.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+from labgrade.batch import Batch
+from labgrade.class_folder import with_facts
+from labgrade.export_names import group_files, shown, shown_path
+from labgrade.grade_texts import closing_table
+from labgrade.grades import read_grades
+from labgrade.grades_folder import (
+    GradesFolder,
+    disk_errors,
+    is_of_first_release,
+    read_grading,
+    read_submissions,
+    store_submission,
+)
+from labgrade.kept_roster import keep_roster, load_roster
+from labgrade.policy import GradingError
+from labgrade.publish import publish
+from labgrade.returning import ClassResults, return_grades
+from labgrade.roster import Roster
+from labgrade.safe_copy import listed
+from labgrade.score_column import ScoreColumn
+from labgrade.student_lookup import Lookup
+from labgrade.students import find, match
+from labgrade.submissions import Submission, examine
+
+
+def grade_class(batch: Batch, roster: Roster | None, run: Callable[[Batch], None], notes: Sequence[str] = ()) -> None:
+    """Run the missing trials of a batch with `run`, and write the results. Raises GradingError."""
+    if roster:
+        ScoreColumn(roster, batch.grading.assignment)  # an error comes now, and not after hours
+    before = read_submissions(batch.out)
+    with closing(batch):
+        batch.prepare()
+        is_new_list = roster is not None and keep_roster(batch.out, roster)
+        counts = batch.counts()
+        early = match([graded.submission for graded in batch.everybody], roster).questions
+        lines = [*notes, *_notes_on(roster, batch), *batch.news, *(early if counts.done < counts.total else ())]
+        print(*lines, sep="\n", flush=True)
+        try:
+            run(batch)
+        except KeyboardInterrupt:
+            print(f"stopped. The same `grade` command goes on with what is left in {batch.out}", file=sys.stderr)
+            raise
+        results = _publish(batch, roster)
+        questions = _ask_about_gone_files(batch, results)
+        if before and not is_new_list:
+            questions += _ask_for_newer_list(results, before)
+        table = closing_table(list(results.grades.values()), batch.grading, batch.tests)
+        print(*table, *return_grades(batch.out, results, questions), sep="\n")
+    print(f"in {shown_path(batch.out)}: index.html, grades.csv, grades.json, and a folder for each submission")
+
+
+def return_class(out: Path, roster: Roster | None, changed: Sequence[Submission] = ()) -> None:
+    """Write the results again without running a trial. `changed` are submissions with new decisions."""
+    if is_of_first_release(out):
+        grades, grading = read_grades(out)
+        submissions = {name: Submission(Path(g.path), name) for name, g in grades.items()}
+        results = ClassResults(grading, submissions, grades, roster, match(submissions.values(), roster))
+        print(*return_grades(out, results), sep="\n")
+    else:
+        grading, tests = read_grading(out)
+        if roster:
+            ScoreColumn(roster, grading.assignment)  # an error comes before anything changes
+        with closing(GradesFolder(out)) as folder, disk_errors(out):
+            folder.hold()
+            for s in changed:
+                store_submission(out, s)
+        with closing(Batch([], grading, out)) as batch:
+            batch.read_results(tests)
+            print(*_notes_on(roster, batch), *return_grades(out, _publish(batch, roster)), sep="\n")
+    if roster:
+        keep_roster(out, roster)
+
+
+def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
+    """The submission in `out` that a user calls `text` (labgrade.students.find). Raises GradingError."""
+    read_grading(out)
+    known = read_submissions(out)
+    counting = [s for s in known.values() if not s.removed]
+    name = text if text in known else find(text, counting, match(counting, roster))
+    if name not in known:
+        name = find(text, known.values(), match(known.values(), roster))
+    if name not in known:
+        raise GradingError(f"there is no submission {shown(text)} in {out}; there are {listed(list(known))}")
+    return known[name]
+
+
+def remove(out: Path, names: Sequence[str]) -> None:
+    """Leave submissions out of all results, until their files change or `regrade` names them."""
+    roster = load_roster(out)
+    removed = {s.name: replace(s, removed=True) for s in (find_stored(out, name, roster) for name in names)}
+    if all(s.removed or name in removed for name, s in read_submissions(out).items()):
+        raise GradingError(f"no submission would be left: delete the folder {out} instead")
+    print(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
+    return_class(out, roster, list(removed.values()))
+
+
+def assign(out: Path, name: str, student: str) -> None:
+    """Decide that a submission is from the student with this ID, e-mail address or name."""
+    roster = load_roster(out)
+    s = find_stored(out, name, roster)
+    if not roster:
+        raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
+    found = {x.who: x.label_with_row for x in Lookup(roster).called(student)}
+    if len(found) != 1:
+        who = listed(list(found.values())) or "nobody in the class list"
+        raise GradingError(f"{shown(student)} fits {who}: write the student's whole ID, e-mail address or name")
+    print(f"{s.name} is from {found.popitem()[1]} from now on")
+    return_class(out, roster, [replace(s, assigned=student)])
+
+
+def examine_again(stored: Submission, file: str | None) -> Submission:
+    """Examine the files of a stored submission as they are now. Raises GradingError.
+
+    `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
+    """
+    files, rejected = stored.files_on_disk(), set(stored.rejected)
+    if file:
+        chosen = files and replace(stored, files=tuple(files)).attempt.rivals_of(file)
+        if not chosen and Path(file).exists():
+            files = group_files([Path(file).absolute()])[0][1]
+            chosen = replace(stored, files=tuple(files)).attempt.rivals_of(file)
+        elif not chosen:
+            raise GradingError(f"--file {shown(file)}: there is no such file, and {stored.name} has no such Raft")
+        if chosen:
+            rejected = (rejected | chosen[1]) - {chosen[0]}
+    if not files:
+        raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
+    s = examine(stored.name, files, tuple(sorted(rejected)))
+    return replace(s, late=stored.late, decided=stored.decided, assigned=stored.assigned)
+
+
+def _notes_on(roster: Roster | None, batch: Batch) -> list[str]:
+    return [*roster.notes, *roster.unknown_columns(batch.grading.assignment)] if roster else []
+
+
+def _publish(batch: Batch, roster: Roster | None) -> ClassResults:
+    """Bring the submissions in line with the class list, and compute and write their grades."""
+    matches = match([graded.submission for graded in batch.everybody], roster)
+    for graded in batch.everybody:
+        s = with_facts(graded.submission, matches)
+        if s.late != graded.submission.late:
+            print(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
+        if s != graded.submission:
+            graded.submission = s
+            with disk_errors(batch.out):
+                store_submission(batch.out, s)
+    maximums = {}
+    if roster:
+        column = ScoreColumn(roster, batch.grading.assignment)
+        for graded in batch.everybody:
+            maximums[graded.name] = column.maximum(matches.students.get(graded.name, roster.students)[0])
+    grades = {g.name: g for g in publish(batch, matches, maximums)}
+    submissions = {graded.name: graded.submission for graded in batch.everybody if graded.name in grades}
+    return ClassResults(batch.grading, submissions, grades, roster, matches)
+
+
+def _ask_about_gone_files(batch: Batch, results: ClassResults) -> list[str]:
+    gone = [x.name for x in batch.others if x.name in results.grades and not x.submission.files_on_disk()]
+    if not gone:
+        return []
+    return [f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"]
+
+
+def _ask_for_newer_list(results: ClassResults, before: dict[str, Submission]) -> list[str]:
+    """A class list that tells who was late knows nothing of submissions that came after it."""
+    came = [
+        name
+        for name, s in results.submissions.items()
+        if (name not in before or not s.has_same_files(before[name]))
+        and not s.decided
+        and any(student.late is not None for student in results.matches.students.get(name, ()))
+    ]
+    if not came or not results.grading.late_penalty:
+        return []
+    return [f"{listed(came)} came after the class list, which tells who was late: pass a newer one to `return`"]

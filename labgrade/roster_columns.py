@@ -1,0 +1,92 @@
+"""Find the header of a class list, and what its columns contain.
+
+Columns are found by their names in several languages. E-mail addresses and Moodle's identifiers are also found by their
+content.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+import unicodedata
+from collections.abc import Sequence
+from typing import NamedTuple
+
+MAX_TITLE_ROWS = 20  # above the header
+COLUMNS = {
+    "name": "name fullname student studentname vollstandigername nomcomplet nombrecompleto nomecompleto volledigenaam "
+    "namn pełnanazwa",
+    "first": "firstname givenname forename vorname prenom nombre nome voornaam",
+    "last": "lastname surname familyname nachname familienname nom apellidos apellido cognome sobrenome achternaam",
+    "email": "email emailaddress mail emailadresse courriel adressedecourriel correo correoelectronico indirizzoemail",
+    "id": "id identifier idnumber studentid studentnumber studentno matriculationnumber matrikel matrikelnummer "
+    "matrikelnr idnummer sid userid username login loginid sisuserid sisloginid integrationid canvasuserid "
+    "orgdefinedid netid github githubusername benutzername identifiant numeroetudiant identificador matricula "
+    "identificativo identificatie",
+    "group": "group groupname team gruppe groupe grupo gruppo groep equipe",
+    "status": "status statut estado estatus stato",
+    "grade": "grade score points mark result bewertung note punkte nota calificacion avaliacao valutazione cijfer "
+    "betyg arvosana ocena ocjena karakter hodnoceni оценка",
+    "max": "maximumgrade maxgrade maximumpoints maxpoints maximumscore maxscore bestwertung",
+    "due": "due duedate deadline abgabetermin frist",
+    "extension": "extension extendeduntil extensionduedate verlangerung",
+    "submitted": "submitted submittedat submissiontime timestamp abgegeben zeitstempel",
+    "required": "section sections rootaccount endoflineindicator",  # by the import of a platform
+}
+"""The names of each kind of column, without accents, spaces and punctuation."""
+
+UNDERSTOOD = "Name, First name, Last name, ID, Email, Group, Due, Extension, Submitted, Score, Max points"
+IDENTIFYING = frozenset({"name", "first", "last", "email", "id", "participant"})
+
+EMAIL = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
+PARTICIPANT = re.compile(r"[^\W\da-z][^\d,;|\t]{2,}\d+")  # "Participant 1234", in the language of the Moodle course
+
+Table = Sequence[Sequence[str]]
+
+
+@functools.cache
+def words(text: str) -> tuple[str, ...]:
+    """The words of a name without accents and case, so that "Bos, Björn" and "bjorn_bos" have the same."""
+    plain = "".join(c for c in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(c))
+    return tuple(re.findall(r"[^\W_]+", plain))
+
+
+def letters(text: str) -> str:
+    """The words of a name without spaces between them."""
+    return "".join(words(text))
+
+
+KINDS = {letters(name): kind for kind, names in COLUMNS.items() for name in names.split()}
+
+
+class Header(NamedTuple):
+    row: int
+    kinds: dict[int, str]  # of the columns that are understood: a key of COLUMNS, or "participant"
+    named: int  # columns that are understood by their names
+
+
+def find_header(table: Table) -> Header:
+    """The first of the rows with the most known names of columns. Columns known by their content break a tie."""
+    headers = [_as_header(table, row) for row in range(min(len(table), MAX_TITLE_ROWS))]
+    return max(headers, key=lambda header: (header.named, len(header.kinds)), default=Header(0, {}, 0))
+
+
+def _as_header(table: Table, row: int) -> Header:
+    cells = table[row]
+    kinds = {c: kind for c, cell in enumerate(cells) if (kind := KINDS.get(letters(cell)))}
+    named = len(kinds)
+    if not any("@" in cell for cell in cells):
+        for c, title in enumerate(cells):
+            below = [other[c].strip() for other in table[row + 1 :] if c < len(other) and other[c].strip()]
+            if below and kinds.get(c, "id") == "id" and EMAIL.fullmatch(below[0]):
+                kinds[c] = "email"
+            elif kinds.get(c, "id") == "id" and not re.search(r"\d", title) and _are_participants(below):
+                kinds[c] = "participant"
+    return Header(row, dict(sorted(kinds.items())), named)
+
+
+def _are_participants(cells: Sequence[str]) -> bool:
+    """Whether cells are Moodle's identifiers: one capitalized word (not "STU") with many different numbers."""
+    found = [cell for cell in cells if PARTICIPANT.fullmatch(cell) and not cell.isupper()]
+    nouns = {re.sub(r"\d", "", cell) for cell in found}
+    return len(nouns) == 1 and len(set(found)) > len(cells) / 2  # a sum or a student's second row may follow
