@@ -31,6 +31,7 @@ from labgrade.repeat import repeat
 from labgrade.sandbox import Kind
 from labgrade.scratch import stopping_on_signals
 from labgrade.students import find, match
+from labgrade.which_half import explain_halves
 from labrun import scoring
 from labrun.pytest_internals import selected_markers
 from labrun.settings import ALL_PARTS, PARTS
@@ -119,6 +120,7 @@ def _parser() -> argparse.ArgumentParser:
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     add("name", metavar="NAME", help="the submission, or its student's name, ID or e-mail address, or a beginning")
     add("test", nargs="?", type=_test, default="", metavar="TEST", help="only this test, with its log")
+    add("--which-half", action="store_true", help="lab 3: run failed tests again with the reference Raft and service")
 
     add = command(_repeat, "repeat a submission's first failed trial in the sandbox")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
@@ -257,7 +259,10 @@ def _status(options: argparse.Namespace) -> None:
 
 
 def _explain(options: argparse.Namespace) -> None:
-    print("\n".join(grade_texts.explain(options.out, _find_name(options), options.test)))
+    name = _find_name(options)
+    print("\n".join(grade_texts.explain(options.out, name, options.test)), flush=True)
+    for line in explain_halves(options.out.absolute(), name, options.test) if options.which_half else ():
+        print(line, flush=True)
 
 
 def _repeat(options: argparse.Namespace) -> None:
