@@ -193,7 +193,7 @@ class TrialReport:
         events = self._trial.events if self._trial else []
         end = next((n for n, line in enumerate(events, 1) if line.endswith(BEFORE_THREADS)), len(events))
         threads = [line for line in events[end:] if THREAD_LINE.match(line)]
-        steps = shorten_log(events[:end])
+        steps = events[:end] if self._settings.columns else shorten_log(events[:end])
         if self._record.cause in HANGS or any("waiting for" in line for line in threads):
             return [*steps, *threads]
         return [line.removesuffix(BEFORE_THREADS) for line in steps]

@@ -15,7 +15,7 @@ RAFT = f"--raft={REPOSITORY}/raft/skeleton.py"
 
 
 def config_of(pytester: pytest.Pytester, command: str) -> pytest.Config:
-    return pytester.parseconfig("-p", "no:hypothesispytest", *shlex.split(command))
+    return pytester.parseconfig("-p", "no:hypothesispytest", "--assert=plain", *shlex.split(command))
 
 
 @pytest.mark.parametrize(

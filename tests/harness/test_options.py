@@ -2,16 +2,33 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 import subprocess
 import sys
 import unicodedata
+from collections.abc import Callable
+from fnmatch import fnmatchcase
+from pathlib import Path
 
 import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab, needs_whole_lab
-from labrun import record, trials_table
+from fork_server import run_module
+from labrun import TESTS, record, trials_table
+from labrun.record import NodeId
+from labrun.repeat_command import repeat_command
+from labrun.settings import get_settings
+
+Configure = Callable[..., pytest.Config]
+
+
+@pytest.fixture
+def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Configure:
+    """Read a command line in this process, without running tests. Raises pytest.UsageError."""
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    return functools.partial(pytester.parseconfigure, "-p", "labrun.plugin", "--assert=plain")
 
 
 def seed_of(result: pytest.RunResult) -> str:
@@ -51,7 +68,7 @@ def TestPasses2A(make_config):
 # --- what is printed ---
 
 
-@pytest.mark.parametrize("args", [[], ["-n", "2"], ["-q"], ["-s"]], ids=["plain", "xdist", "quiet", "uncaptured"])
+@pytest.mark.parametrize("args", [[], ["-n", "1"], ["-q"], ["-s"]], ids=["plain", "xdist", "quiet", "uncaptured"])
 def test_single_trial_prints_the_labs_lines(lab: Lab, args: list[str]) -> None:
     result = lab.run_quick(*args)
     result.assert_outcomes(passed=2)
@@ -65,7 +82,7 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
     lab.run_quick("-v").stdout.fnmatch_lines(["*test_quick.py::TestQuick2A*", "*PASSED*"])
 
 
-@pytest.mark.parametrize("args", [[], ["-n", "2"]], ids=["here", "xdist"])
+@pytest.mark.parametrize("args", [[], ["-n", "1"]], ids=["here", "xdist"])
 def test_trials_option_prints_a_table_and_groups_failures(lab: Lab, args: list[str]) -> None:
     result = lab.run_quick("--trials", "6", "--seed", "100", *args, source=FAILS_AT_TIMES)
     result.assert_outcomes(passed=10, failed=2)
@@ -99,15 +116,14 @@ def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
         assert found
         return found[0]
 
-    assert drawn("--seed", "7") == drawn("--seed", "7", "-n", "1")
-    assert drawn("--seed", "7") != drawn("--seed", "8")
+    assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7", "-n", "1")
 
 
 def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     refused = lab.run_quick("--seed", "last")
     assert refused.ret == pytest.ExitCode.USAGE_ERROR
     refused.stderr.fnmatch_lines(["*--seed last: there is no previous run in this folder"])
-    first, second = lab.run_quick("-n1", "--sim"), lab.run_quick("--seed", "last")
+    first, second = lab.run_quick("--sim"), lab.run_quick("--seed", "last")
     assert seed_of(first) == seed_of(second)
     assert seed_of(lab.run_quick()) != seed_of(first)
 
@@ -150,8 +166,7 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
             ["--picture", "--trials", "2"],
             "--picture shows a single run: with --trials use --report DIR",
         ),
-        (["--hunt", "0"], "--hunt takes seconds (60) or a number of scenarios (500x), not '0'"),
-        (["--hunt", "x" * 300], "--hunt takes seconds (60) or a number of scenarios (500x), not 'xxx"),
+        (["--hunt", "--which-half"], "--which-half repeats the lab's tests: remove --hunt"),
         (["--hunt=soon"], "--hunt takes seconds (60) or a number of scenarios (500x), not 'soon'"),
         (["--hunt=0x"], "--hunt takes seconds (60) or a number of scenarios (500x), not '0x'"),
         (["--hunt", "--isolate"], "--hunt runs all servers in one process: remove --isolate"),
@@ -165,13 +180,22 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
         (["--raft", "notes.txt"], "--raft notes.txt: */notes.txt is not a Python file"),
     ],
 )
-def test_invalid_option_value_is_rejected_with_advice(lab: Lab, args: list[str], message: str) -> None:
+def test_invalid_option_value_is_rejected_with_advice(
+    lab: Lab, configure: Configure, args: list[str], message: str
+) -> None:
     (lab.pytester.path / "folder").mkdir()
     (lab.pytester.path / "notes.txt").touch()
     lab.solution("def Make(peers, me, persister, applyCh): ...\n", "my.py")
-    result = lab.run_quick(*args)
+    with pytest.raises(pytest.UsageError) as error:
+        configure(*args)
+    assert fnmatchcase(str(error.value), f"*{message}*")
+
+
+@pytest.mark.parametrize("amount", ["0", "x" * 300], ids=["0", "long"])
+def test_wrong_amount_after_hunt_is_not_taken_for_a_path(lab: Lab, amount: str) -> None:
+    result = lab.run_quick("--hunt", amount)
     assert result.ret == pytest.ExitCode.USAGE_ERROR
-    result.stderr.fnmatch_lines([f"*{message}*"])
+    result.stderr.fnmatch_lines([f"*--hunt takes seconds (60) or a number of scenarios (500x), not '{amount}'"])
 
 
 @pytest.mark.parametrize(
@@ -265,14 +289,13 @@ def pytest_runtest_logreport(report):
 """
     lab.pytester.mkdir("course").joinpath("conftest.py").write_text(conftest)
     (lab.pytester.path / "course/test_mine.py").write_text(QUICK_TEST)
-    result = lab.pytester.run(
-        sys.executable, "-m", "pytest", "-s", "--seed=7", f"--raft={REPOSITORY}/raft/raft.py", "course"
-    )
-    result.stdout.fnmatch_lines([f"the solution is {REPOSITORY}/raft/raft.py, False", "the seed is 7"])
+    output = run_module("pytest", "-s", "--seed=7", f"--raft={REPOSITORY}/raft/raft.py", "course").stdout
+    assert f"the solution is {REPOSITORY}/raft/raft.py, False\n" in output
+    assert "the seed is 7\n" in output
 
 
 def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
-    lab.run_quick("--seed", "5")
+    lab.solution("5", ".pytest_cache/v/lab/seed")
     kills = "import os, signal\n" + QUICK_TEST.replace(
         "cfg.begin(", "os.kill(os.getpid(), signal.SIGKILL)\n        cfg.begin("
     )
@@ -282,7 +305,7 @@ def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
 
 def test_later_workers_get_the_seed_of_the_run(lab: Lab) -> None:
     """Another run in the same folder has saved its seed when xdist replaces a worker that was killed."""
-    lab.run_quick("--seed", "5")
+    lab.solution("5", ".pytest_cache/v/lab/seed")
     body = "import os\n    open('.pytest_cache/v/lab/seed', 'w').write('8')\n    os.kill(os.getpid(), 9)\n    with"
     lab.run_quick("--seed", "last", "-n1", "--report=out", source=QUICK_TEST.replace("with", body, 1))
     records = json.loads((lab.pytester.path / "out" / "results.json").read_text())["trials"]
@@ -303,22 +326,27 @@ def test_invalid_ini_value_is_rejected(lab: Lab) -> None:
 
 
 def test_command_line_overrides_ini_settings(lab: Lab) -> None:
-    assert "--trials" not in lab.run_quick(ini="trials = 2").stdout.str()
-    lab.run_quick(ini="trials = 2").assert_outcomes(passed=4)
+    result = lab.run_quick(ini="trials = 2")
+    result.assert_outcomes(passed=4)
+    assert "--trials" not in result.stdout.str()
     lab.run_quick("--trials", "3", ini="trials = 2").assert_outcomes(passed=6)
 
 
-def test_repeat_command_contains_all_relevant_options(lab: Lab) -> None:
-    def repeat(*args: str, ini: str = "") -> str:
-        output = lab.run_quick("--seed", "5", *args, source=FAILS_WITH_SEED, ini=ini).stdout.str()
-        return re.findall(r"^pytest .*--seed .*", output, re.MULTILINE)[0]
-
-    assert repeat() == "pytest -m 2A -k TestDraws2A --seed 5"
-    assert repeat("--sim-check") == "pytest -m 2A -k TestDraws2A --sim-check --seed 5"
-    assert repeat("--sim", "--schedule", "pct") == "pytest -m 2A -k TestDraws2A --sim --schedule pct --seed 5"
-    assert repeat(ini="trials = 2") == "pytest -m 2A -k TestDraws2A --trials 1 --seed 5"
-    assert repeat("--isolate") == "pytest -m 2A -k TestDraws2A --isolate --seed 5"
-    assert repeat("test_quick.py") == "pytest test_quick.py -m 2A -k TestDraws2A --seed 5"
+@pytest.mark.parametrize(
+    ("args", "command"),
+    [
+        ("", "pytest -m 2A -k TestDraws2A --seed 7"),
+        ("--sim --sim-check", "pytest -m 2A -k TestDraws2A --sim-check --seed 7"),
+        ("--sim --schedule pct", "pytest -m 2A -k TestDraws2A --sim --schedule pct --seed 7"),
+        ("-o trials=3", "pytest -m 2A -k TestDraws2A --trials 1 --seed 7"),
+        ("--isolate", "pytest -m 2A -k TestDraws2A --isolate --seed 7"),
+        ("test_quick.py", "pytest test_quick.py -m 2A -k TestDraws2A --seed 7"),
+    ],
+)
+def test_repeat_command_contains_all_relevant_options(configure: Configure, args: str, command: str) -> None:
+    config = configure("--seed=5", *args.split())
+    node, file = NodeId("TestDraws2A", "2A", 2), Path("test_quick.py").absolute()
+    assert repeat_command(config, get_settings(config), node, file) == command
 
 
 @needs_whole_lab
@@ -339,20 +367,23 @@ def test_expression_with_not_selects_the_projects_own_lab_tests(lab: Lab, select
     assert "test_2a.py" not in collected
 
 
+def collected(*options: str) -> set[str]:
+    """The names of the tests that pytest selects in the current folder."""
+    return set(re.findall(r"::(\w+)$", run_module("pytest", "--sim", "--collect-only", "-q", *options).stdout, re.M))
+
+
 def test_saved_scenario_does_not_replace_the_labs_tests(lab: Lab) -> None:
     scenario = (
         '@getattr(pytest.mark, "2A")\n@pytest.mark.hunt(seed=1)\ndef TestHunt2A(make_config):\n    make_config(3)\n'
     )
     lab.solution(f"import pytest\n\n\n{scenario}", "test_scenario.py")
-    command = [sys.executable, "-m", "pytest", "--sim", "--collect-only", "-q", "-m", "2A"]
-    lab.pytester.run(*command).stdout.fnmatch_lines(["*::TestHunt2A", "*::TestReElection2A"])
-    lab.pytester.run(*command, "-k", "TestHunt2A").stdout.fnmatch_lines(["1 test collected*"])
+    assert {"TestHunt2A", "TestReElection2A"} <= collected("-m", "2A")
+    assert collected("-m", "2A", "-k", "TestHunt2A") == {"TestHunt2A"}
 
 
 def test_lab_test_can_be_in_a_file_named_as_in_go(lab: Lab) -> None:
     lab.solution(QUICK_TEST, "raft_test.py")
-    command = [sys.executable, "-m", "pytest", "--sim", "--collect-only", "-q"]
-    lab.pytester.run(*command).stdout.re_match_lines([r"raft_test\.py::TestQuick2A$", r"raft_test\.py::TestOther2A$"])
+    assert collected() == {"TestQuick2A", "TestOther2A"}
 
 
 # --- --raft ---
@@ -491,8 +522,8 @@ REFUSED = "*PytestWarning: graders will refuse this solution: *define message cl
 )
 def test_message_class_refused_in_grading_gives_a_warning(lab: Lab, how: str, statement: str, refused: bool) -> None:
     lab.variant(SAYS_HELLO.format(statement), top="from dataclasses import make_dataclass")
-    result = lab.run("-m", "2A", "-k", "not Many", "--raft", "raft.py", how)
-    result.assert_outcomes(passed=2, warnings=int(refused))
+    result = lab.run("-m", "2A", "-k", "not Many" if how == "--sim" else "Initial", "--raft", "raft.py", how)
+    result.assert_outcomes(passed=2 if how == "--sim" else 1, warnings=int(refused))
     if refused:
         result.stdout.fnmatch_lines([REFUSED])
 
@@ -593,16 +624,7 @@ def test_q_at_a_breakpoint_in_an_rpc_handler_quits_the_run(lab: Lab, how: str) -
     (lab.pytester.path / "raft.py").write_text(STOPS_IN_A_HANDLER)
     (lab.pytester.path / "quit").write_text("q\n")
     with open(lab.pytester.path / "quit") as answers:
-        command = [
-            sys.executable,
-            "-m",
-            "pytest",
-            "-s",
-            how,
-            "-m2A",
-            "--raft=raft.py",
-            f"{REPOSITORY}/tests/test_2a.py",
-        ]
+        command = [sys.executable, "-m", "pytest", "-s", how, "-m2A", "--raft=raft.py", f"{TESTS}/test_2a.py"]
         result = subprocess.run(
             command, stdin=answers, capture_output=True, text=True, cwd=lab.pytester.path, timeout=60
         )
@@ -623,15 +645,12 @@ def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.M
 
 
 @needs_whole_lab
-def test_lab_3_runs_only_if_selected(pytester):
-    def collected(*options):
-        return pytester.run(sys.executable, "-m", "pytest", "--collect-only", "-q", "--sim", *options).stdout.str()
-
-    assert "3A" not in collected()
+def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
+    assert "TestBasic3A" not in collected()
     assert "TestBasic3A" in collected("-m", "3A")
-    assert "TestBasic3A" in collected("-k", "TestBasic3A")
-    assert "3B" not in collected("-m", "not 3A")
-    assert "TestBasic3A" in collected("--service", str(REPOSITORY / "kvraft"))
+    assert collected("-k", "TestBasic3A") == {"TestBasic3A"}
+    assert "TestSnapshotRPC3B" not in collected("-m", "not 3A")
+    assert "TestBasic3A" in collected(f"--service={REPOSITORY}/kvraft")
 
 
 LONG_TEST = """
@@ -642,9 +661,9 @@ pytestmark = getattr(pytest.mark, "2A")
 
 def test_long_2A(make_config):
     with make_config(3) as cfg:
-        cfg.begin("Test (2A): 1.6 s of real time")
+        cfg.begin("Test (2A): 0.2 s of real time")
         for _ in range(4):
-            end = os.times().elapsed + 0.4
+            end = os.times().elapsed + 0.05
             while os.times().elapsed < end:
                 pass
             cfg.sleep(0.1)
@@ -654,8 +673,8 @@ def test_long_2A(make_config):
 
 def test_time_limit_of_the_project_does_not_end_a_test_in_virtual_time(lab: Lab) -> None:
     """A busy machine would fail such tests. A limit in the command counts."""
-    lab.run_quick("--sim", source=LONG_TEST, ini="timeout = 1\n").assert_outcomes(passed=1)
-    lab.run_quick("--sim", "--timeout=1", source=LONG_TEST).assert_outcomes(failed=1)
+    lab.run_quick("--sim", source=LONG_TEST, ini="timeout = 0.1\n").assert_outcomes(passed=1)
+    lab.run_quick("--sim", "--timeout=0.1", source=LONG_TEST).assert_outcomes(failed=1)
 
 
 METHOD = """

@@ -29,7 +29,7 @@ sys.exit(pytest.main(sys.argv[1:]))
 
 
 def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    environment = os.environ | {"PYTHONPATH": str(REPOSITORY)}
+    environment = os.environ | {"PYTHONPATH": str(REPOSITORY), "PYTEST_ADDOPTS": "-p no:hypothesispytest"}
     return subprocess.run(
         [sys.executable, "-c", program, *arguments],
         cwd=REPOSITORY,

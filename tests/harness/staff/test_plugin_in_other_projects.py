@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from conftest import REPOSITORY
+from fork_server import run_module
 from labrun.options import OPTIONS
 from labrun.settings import PARTS
 
@@ -24,7 +25,14 @@ def project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytes
 
 
 def run(project: pytest.Pytester, *args: str) -> pytest.RunResult:
-    return project.run(sys.executable, "-m", "pytest", *args, timeout=60)
+    """Run pytest in a forked process, which has imported the lab already."""
+    done = run_module("pytest", "-p", "no:hypothesispytest", *args, cwd=project.path)
+    return pytest.RunResult(done.returncode, done.stdout.splitlines(), done.stderr.splitlines(), 0)
+
+
+def run_in_new_process(project: pytest.Pytester, *args: str) -> pytest.RunResult:
+    """Run pytest where it matters which module an import finds."""
+    return project.run(sys.executable, "-m", "pytest", "-p", "no:hypothesispytest", *args, timeout=60)
 
 
 def assert_unnoticed(result: pytest.RunResult) -> None:
@@ -56,12 +64,14 @@ def test_lab_markers_are_not_listed_in_other_projects(project: pytest.Pytester) 
     assert_unnoticed(result)
 
 
-@pytest.mark.parametrize("option", OPTIONS)
-def test_option_of_a_conftest_takes_precedence(project: pytest.Pytester, option: str) -> None:
-    name = option.strip("-").replace("-", "_")
-    project.makeconftest(f'def pytest_addoption(parser):\n    parser.addoption("{option}", default="theirs")\n')
-    project.makepyfile(test_it=f"def test_one(request):\n    assert request.config.option.{name} == 'mine'\n")
-    result = run(project, f"{option}=mine")
+@pytest.mark.parametrize("options", [list(OPTIONS)[::2], list(OPTIONS)[1::2]], ids=["even", "odd"])
+def test_options_of_a_conftest_take_precedence(project: pytest.Pytester, options: list[str]) -> None:
+    project.makeconftest(f"def pytest_addoption(parser):\n    for name in {options}:\n        parser.addoption(name)\n")
+    project.makepyfile(
+        test_it=f"def test_one(request):\n    for name in {options}:\n"
+        "        assert getattr(request.config.option, name[2:].replace('-', '_')) == 'mine'\n"
+    )
+    result = run(project, *(f"{option}=mine" for option in options))
     result.assert_outcomes(passed=1)
     assert_unnoticed(result)
 
@@ -96,7 +106,7 @@ def test_function_make_config_of_a_project_does_not_make_its_tests_lab_tests(pro
         test_it="from raft import Node\n\ndef make_config(n):\n    return [Node()] * n\n\n"
         "def test_one():\n    assert len(make_config(3)) == 3\n"
     )
-    result = run(project)
+    result = run_in_new_process(project)
     result.assert_outcomes(passed=1)
     assert_unnoticed(result)
 
@@ -107,7 +117,7 @@ def test_raft_module_of_a_project_takes_precedence(project: pytest.Pytester, fil
     (project.path / file).write_text("class Node:\n    pass\n")
     project.makeconftest("from raft import Node\n")
     project.makepyfile(test_it="from raft import Node\n\ndef test_one():\n    Node()\n")
-    result = run(project)
+    result = run_in_new_process(project)
     result.assert_outcomes(passed=1)
     assert_unnoticed(result)
 
@@ -133,7 +143,7 @@ def make_config(request):
         file.write_text(source)
     project.makeconftest('pytest_plugins = ["labgrade.plugin"]\n')
     project.makepyfile(test_it="def test_one(make_config):\n    assert make_config == ('mine.py', True)\n")
-    run(project, "--raft=mine.py").assert_outcomes(passed=1)
+    run_in_new_process(project, "--raft=mine.py").assert_outcomes(passed=1)
 
 
 def test_former_name_of_the_plugin_is_accepted(project: pytest.Pytester) -> None:
@@ -146,7 +156,7 @@ def test_former_name_of_the_plugin_is_accepted(project: pytest.Pytester) -> None
 def test_labs_tests_run_from_an_empty_folder(pytester: pytest.Pytester) -> None:
     pytester.path.joinpath("my.py").write_text((REPOSITORY / "raft/raft.py").read_text())
     pytester.makeconftest("import raft.config\n\nCONFIG = raft.config.Config\n")
-    result = run(pytester, "-m", "2A", "--raft", "my.py", "--sim")
+    result = run_in_new_process(pytester, "-m", "2A", "--raft", "my.py", "--sim")
     result.assert_outcomes(passed=3, deselected=25)
     assert "Warning" not in result.stdout.str()
     assert result.stdout.str().count("test_2a.py") == 1  # not repeated after each test
@@ -164,8 +174,8 @@ def test_custom_lab_test_runs_in_its_folder(pytester: pytest.Pytester) -> None:
 
 @pytest.mark.parametrize("folder", ["raft", "tests/harness"])
 def test_part_can_be_selected_in_any_folder_of_the_lab(folder: str) -> None:
-    command = [sys.executable, "-m", "pytest", "-m", "2A", "--sim", "-p", "no:cacheprovider"]
-    done = subprocess.run(command, cwd=REPOSITORY / folder, capture_output=True, text=True, timeout=60)
+    options = "-m 2A --sim -p no:cacheprovider -p no:hypothesispytest"
+    done = run_module("pytest", *options.split(), cwd=REPOSITORY / folder)
     assert "3 passed, 25 deselected" in done.stdout
 
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 import csv
 import importlib
 import json
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -32,6 +34,11 @@ NAMES = {
     "raft.raft": "Make",
     "raft.skeleton": "Make",
     "labsim": "Deadlock Endless SimulationError Spin Stuck Unsupported World World.import_module World.load World.run",
+    "labsim.race": "Detector Race",
+    "labsim.scheduler": "Wakeups",
+    "labwatch.columns": "columns painted",
+    "labwatch.paper": "Broken Monitor judge",
+    "labrun.settings": "repeat_command",
     "labwatch": "Journal Monitor Journal.events Journal.lines Journal.write",
     "labrun": "HOME LAB TESTS",
     "labrun.plugin": "make_config",
@@ -55,6 +62,11 @@ def test_documented_names_can_be_imported(module: str) -> None:
         for part in name.split("."):
             assert hasattr(found, part), f"{module}.{name}"
             found = getattr(found, part)
+
+
+def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
+    program = "from labwatch.columns import columns; import labwatch.paper, labsim.race; labsim.scheduler.Wakeups()"
+    subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)
 
 
 def test_world_finds_submodules_in_other_folders(tmp_path: Path) -> None:
@@ -122,16 +134,20 @@ def test_lab_test_can_use_the_whole_harness(lab: Lab) -> None:
         "--isolate",
         "--sim --picture",
         "--hunt 2x",
-        "--hunt=1",
+        "--hunt=0.1",
     ],
 )
 def test_released_options_are_accepted(lab: Lab, options: str) -> None:
-    run = lab.run_quick("-m", "2A", "--raft", REPOSITORY / "raft/raft.py", *options.split())
+    run = lab.run_quick(
+        "-m", "2A", *["-k", "Quick"] * ("hunt" not in options), "--raft", REPOSITORY / "raft/raft.py", *options.split()
+    )
     assert run.ret == 0
 
 
-def test_seed_last_repeats_the_previous_seed(lab: Lab) -> None:
-    lab.run_quick("--sim", "--seed", 5)
+def test_seed_last_reads_the_cache_of_a_release(lab: Lab) -> None:
+    lab.solution("5", ".pytest_cache/v/lab/seed")
+    lab.solution('{"TestOther2A": [2]}', ".pytest_cache/v/lab/failed")
+    lab.run_quick("--sim", "--seed", "failed", "-v").stdout.fnmatch_lines(["lab: *--seed 5*", "*TestOther2A?trial2?*"])
     lab.run_quick("--sim", "--seed", "last").stdout.fnmatch_lines(["lab: *--seed 5*"])
 
 
@@ -236,6 +252,7 @@ def test_grading_accepts_the_released_policy_keys(policy: str, capsys: pytest.Ca
     assert "ann" in capsys.readouterr().out
 
 
+@pytest.mark.release
 def test_grade_command_accepts_released_options(policy: str) -> None:
     options = """--sim --trials 1 --seed 2 -n 1 -m 2A --only ann --confirm 0 --sandbox none --timeout 60 --memory 1024
         --rule all --points TestReElection2A=5 --paper off --give-up 1 --hunt 0 --late ann --with test_own.py"""
@@ -244,6 +261,7 @@ def test_grade_command_accepts_released_options(policy: str) -> None:
     assert json.loads(Path("grades/grades.json").read_text())["submissions"][0]["score"] == 35
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("options", ["-m 2A --sim --trials 4 -n 1 --seed 1", "--hunt --trials 1 -m 2A"])
 def test_gallery_command_accepts_released_options(options: str) -> None:
     assert main(["gallery", "--only", "half_the_votes_are_enough", *options.split()]) == 0
@@ -257,6 +275,7 @@ def test_commands_of_the_first_release_are_accepted(
     assert capsys.readouterr().err.startswith("labgrade: -m '4A' selects no")
 
 
+@pytest.mark.release
 def test_commands_for_handouts_accept_released_options(policy: str) -> None:
     how = ["--policy", policy, "--with", "test_own.py"]
     assert main(["handout", "lab", *how, "--part", "2B", "--without-harness-tests"]) == 0

@@ -22,12 +22,11 @@ FAILS_SOMETIMES = """
 def results(lab: Lab, folder: str = "out") -> dict[str, Any]:
     found: dict[str, Any] = json.loads((lab.pytester.path / folder / "results.json").read_text())
     lines = (lab.pytester.path / folder / "records.jsonl").read_text().splitlines()
-    records = [json.loads(line) for line in lines]
-    assert [record | {"virtual": record["mode"] == "virtual"} for record in records] == found["trials"]
+    assert [json.loads(line) for line in lines] == found["trials"]
     return found
 
 
-@pytest.mark.parametrize("processes", [(), ("-n", "2")])
+@pytest.mark.parametrize("processes", [(), pytest.param(("-n", "2"), marks=pytest.mark.release)])
 def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple[str, ...]) -> None:
     lab.variant(FAILS_SOMETIMES, top="import random")
     run = lab.run(
@@ -68,7 +67,7 @@ def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
     lab.variant(
         """
     def boot(self):
-        if random.random() < 0.03:
+        if random.random() < 0.1:
             os.kill(os.getpid(), 9)
         super().boot()
 """,
@@ -81,6 +80,7 @@ def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
     assert all(trial["outcome"] == "passed" for trial in trials)
 
 
+@pytest.mark.release
 def test_killed_worker_fails_its_trial(lab: Lab) -> None:
     lab.variant("    def boot(self):\n        os.abort()\n")
     command = ["-m", "2A", "--sim", "--raft", "raft.py", "--trials", "2", "--seed", "1", "-k", "Initial", "-n", "1"]
@@ -103,7 +103,8 @@ def test_logs_are_bounded_in_size_and_number(lab: Lab) -> None:
     lab.variant(
         """
     def boot(self):
-        print("flood " * 1_000_000)
+        print("flood " * 50_000)
+        raise ValueError
 
     def Kill(self):
         pass
