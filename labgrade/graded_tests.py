@@ -10,13 +10,11 @@ from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
-from labgrade.paths import additional_libraries, lab_tests
+from labgrade.paths import SERVICE_TESTS, additional_libraries, lab_tests
 from labgrade.policy import Grading, GradingError
 from labrun import HOME, TESTS
 from labrun.record import NodeId
 from labrun.settings import SERVICE_PARTS
-
-SERVICE_FILES = [TESTS / f"test_{part.lower()}.py" for part in SERVICE_PARTS]
 
 
 def pytest_arguments(g: Grading) -> list[str]:
@@ -31,9 +29,13 @@ def pytest_arguments(g: Grading) -> list[str]:
 
 
 def _files_of_lab(g: Grading) -> list[Path]:
-    """Return the lab's test files, with lab 3 only if `parts` names 3A or 3B. So "not 2D" means 2A to 2C."""
-    names_lab_3 = any(part in g.parts for part in SERVICE_PARTS)
-    return [file for file in lab_tests() if names_lab_3 or file not in SERVICE_FILES]
+    """Return the lab's test files, with lab 3 only if `parts` names 3A or 3B. So "not 2D" means 2A to 2C.
+
+    A course's own test_3a.py or test_3b.py replaces the lab's lab 3.
+    """
+    is_named = any(part in g.parts for part in SERVICE_PARTS)
+    is_replaced = any(Path(file).name in SERVICE_TESTS for file in g.tests)
+    return [file for file in lab_tests() if file.name not in SERVICE_TESTS or (is_named and not is_replaced)]
 
 
 def collect(g: Grading) -> list[str]:

@@ -30,8 +30,8 @@ from labgrade.policy import Grading, GradingError, in_words, parts_in_words, par
 from labgrade.safe_copy import listed
 from labgrade.scratch import scratch_folder
 from labrun import HOME, PACKAGES, TESTS
-from labrun.service import is_service_test
-from labrun.settings import ALL_PARTS
+from labrun.service import is_service_test, needs_service
+from labrun.settings import ALL_PARTS, PARTS
 from labrun.version import lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"
@@ -86,7 +86,8 @@ class Handout:
             manifest = _manifest_of(destination)
             before = dict(manifest["files"])
             # The folder keeps its parts and the course's own tests, and gets no tests of the harness if it has none.
-            parts = {f"tests/test_{part.lower()}.py": part for part in ALL_PARTS}
+            has_lab_3 = "docs/kvraft.md" in before  # otherwise a test_3a.py is the course's own
+            parts = {f"tests/test_{part.lower()}.py": part for part in (ALL_PARTS if has_lab_3 else PARTS)}
             own = [name for name in before if re.fullmatch(r"tests/[^/]+", name) and name not in parts]
             updated = replace(
                 self,
@@ -125,7 +126,7 @@ class Handout:
         rules = in_words(self.grading, self.names) if self.grading else grading_rules
         more = f"\n{GRADED}\n\n{rules}\n" * bool(rules) + HARNESS * self.harness
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
-        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules, parts), more=more, **service)
+        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules, to / "tests"), more=more, **service)
         files = {str(path.relative_to(to)): _digest(path) for path in sorted(to.rglob("*")) if path.is_file()}
         for solution in SKELETONS:
             del files[solution]
@@ -143,8 +144,9 @@ def make_classroom(folder: Path, grading: Grading, names: list[str]) -> list[str
     It is a handout with a GitHub Actions workflow that scores each push by the policy `grading`; `names` are its tests.
     The workflow runs without a sandbox, and the student can change it: use it for feedback, and not for grades.
     """
-    last = max((part for part in ALL_PARTS if any(name.endswith(part) for name in names)), default="2D")
-    lines = Handout(last, list(map(Path, grading.tests)), False, grading, names).make(folder)
+    own = list(map(Path, grading.tests))
+    of_lab = [name for name in names if not is_service_test(name) or needs_service(name, own)]
+    lines = Handout(max(parts_of(of_lab), default="2D"), own, False, grading, names).make(folder)
     try:
         github = folder / ".github"
         (github / "workflows").mkdir(parents=True)
@@ -237,14 +239,14 @@ def _digest(file: Path) -> str:
     return hashlib.sha256(content.replace(b"\r\n", b"\n") if is_text else content).hexdigest()
 
 
-def _say_graded_parts(rules: str, parts: Sequence[str]) -> str:
-    """Say which parts are graded, given the README's rules of grading and the parts that the handout contains."""
+def _say_graded_parts(rules: str, folder: Path) -> str:
+    """Say which parts are graded, given the README's rules of grading and the handout's folder of tests."""
     tests = re.findall(r"^\| (Test\w+) \|", rules, re.MULTILINE)
     if not tests:
         return "Your course tells you which parts are graded."
     said = f"The tests of {parts_in_words(tests)} are graded: see [How you are graded](#how-you-are-graded)."
-    if later := [part for part in parts_of(tests) if part not in parts]:
-        said += f" This handout does not contain {parts_in_words(later)} yet."
+    if later := [part for part in parts_of(tests) if not (folder / f"test_{part.lower()}.py").exists()]:
+        said += f" The lab's tests of {parts_in_words(later)} are not in this handout."
     return said
 
 

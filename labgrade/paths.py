@@ -18,6 +18,7 @@ TOP = HOME if _IN_CHECKOUT else HOME / "labgrade" / "tree"  # the folder of conf
 DOCS = TOP / "docs"  # the manual
 HARNESS_TESTS = HOME / "tests" / "harness" if _IN_CHECKOUT else TOP / "harness"  # its `staff` is not handed out
 GALLERY = HARNESS_TESTS / "staff" / "broken"
+SERVICE_TESTS = ("test_3a.py", "test_3b.py")  # a course with a lab 3 of its own may use these names, too
 
 
 def lab_tests() -> list[Path]:

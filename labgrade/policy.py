@@ -35,7 +35,7 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta
 
-from labgrade.paths import lab_tests
+from labgrade.paths import SERVICE_TESTS, lab_tests
 from labgrade.protocol import Stage
 from labgrade.sandbox import Kind
 from labrun.hunt.search import MOST_RUNS
@@ -142,10 +142,11 @@ def read(policy: Path | None, **given: Any) -> Grading:
     if "points" in given:  # of some tests; the others keep those of the policy
         given["points"] = values.get("points", {}) | given["points"]
     values |= {name: _converted(name, value, "the command line") for name, value in given.items()}
+    taken = [*(file for file in lab_tests() if file.name not in SERVICE_TESTS), *own_tests]
     for path in own_tests:
         if not path.is_file() or not path.name.startswith("test_") or path.suffix != ".py":
             raise GradingError(f"tests: there is no file {path}, or its name is not test_*.py")
-        for other in (*lab_tests(), *own_tests):  # students get all of them in one folder
+        for other in taken:  # students get all of them in one folder
             if other.name == path.name and other.resolve() != path.resolve():
                 raise GradingError(f"tests: {path}: there is another {path.name}, {other}: rename yours")
     values["tests"] = list(map(str, own_tests))

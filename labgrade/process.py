@@ -24,7 +24,7 @@ from labgrade.sandbox import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandboxed_servers import describe_servers
 from labrun import HOME, PACKAGES
 from labrun.record import Mode
-from labrun.service import is_service_test
+from labrun.service import needs_service
 from labrun.version import lab_version
 
 __all__ = ["Processes", "collect"]
@@ -84,7 +84,7 @@ class Processes:
         folder, _, inside = solution.partition("/")
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
-        lab_3 = any(is_service_test(key.test) for key in todo)
+        lab_3 = any(needs_service(test, map(Path, g.tests)) for test in {key.test for key in todo})
         judge = g.isolated(stage)
         virtual = g.virtual(stage)
         seconds = int(g.limit_of(stage) * len(todo)) + 60

@@ -1,4 +1,4 @@
-"""The judge's handling of reports from server processes: exceptions, warnings, output, races and held locks."""
+"""The judge's handling of reports from server processes: exceptions, warnings, output, and facts for diagnoses."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 import labgob
+from labrun.busy_loops import BusyLoop
 from labrun.isolated import wire_protocol as wire
 from labsim.race_report import Race
 from labwatch.source import CallSite, Line
@@ -40,6 +41,7 @@ class Reports:
         self.observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
         self.races: list[Race] = []
         self.locked_call: CallSite | None = None  # the first that a server has reported
+        self.busy_loop: BusyLoop | None = None  # in the same way
         self.self_deadlocks: list[wire.OwnLock] = []
         self._trial = trial
         self._now = now
@@ -98,6 +100,9 @@ class Reports:
 
     def add_locked_call(self, me: int, frame: wire.LockedCall) -> None:
         self.locked_call = self.locked_call or CallSite(frame.method, Line(*frame.place), me, frame.locks)
+
+    def add_busy_loop(self, frame: wire.BusyLoop) -> None:
+        self.busy_loop = self.busy_loop or BusyLoop(*frame.place)
 
     def add_race(self, frame: wire.RaceReport, private_folder: str) -> None:
         """Keep a race. Raises FrameError. See wire.sanitized for `private_folder`."""

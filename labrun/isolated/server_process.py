@@ -22,6 +22,7 @@ from os import _exit  # the solution's os._exit is another function
 from typing import Any, NoReturn
 
 from labrun import solution
+from labrun.busy_loops import BusyLoopSampler
 from labrun.isolated import fork_server
 from labrun.isolated import wire_protocol as wire
 from labrun.isolated.solution_server import SolutionServer
@@ -47,8 +48,11 @@ class ServerProcess:
             _exit(0)
         random.seed(question.seed)
         self._server = SolutionServer(importlib.import_module, self, question.me)
+        solutions = [load.solution() for load in (question, question.service) if load]
+        self._sampler = BusyLoopSampler(lambda file: any(one.owns(file) for one in solutions))
         threading.Thread(target=self._read, name="connection", daemon=True).start()
         with contextlib.ExitStack() as context:
+            context.enter_context(self._sampler)
             try:
                 self._server.load(question, lambda what: context.enter_context(solution.loaded(what)))
             except solution.SolutionError as e:
@@ -100,7 +104,9 @@ class ServerProcess:
                 match frame:
                     case wire.Done() | wire.Mistake():
                         self._waiting.pop(frame.id).put(frame)
-                    case wire.Where():
+                    case wire.Where():  # the judge asks this after each failure
+                        if loop := self._sampler.found:
+                            self.send(wire.BusyLoop((shown(loop.file), loop.line, shown(loop.function))))
                         self.send(self._server.describe_threads(frame, Stacks(self._server.busy())))
                     case _:
                         self._questions.put(frame)

@@ -348,6 +348,8 @@ class Server:
                     shared.reports.print(self.me, line)
             case wire.LockedCall():
                 shared.reports.add_locked_call(self.me, frame)
+            case wire.BusyLoop():
+                shared.reports.add_busy_loop(frame)
             case wire.RaceReport():
                 shared.reports.add_race(frame, self._private_folder)
             case wire.Verdict():

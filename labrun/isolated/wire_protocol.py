@@ -267,6 +267,12 @@ class LockedCall(Report, frozen=True):
     locks: Annotated[list[Text], msgspec.Meta(max_length=20)]
 
 
+class BusyLoop(Report, frozen=True):
+    """In real time, a loop of the solution never waits (labrun.busy_loops)."""
+
+    place: Place
+
+
 class RaceReport(Frame, frozen=True):
     """The race detector of this server has found a race: a labsim Race, as msgpack."""
 
@@ -324,7 +330,7 @@ class Made(msgspec.Struct, frozen=True):
 Answer = Done | Mistake | Raised | Threads
 ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
 ServiceEvent = Took | Applied | MadeSnapshot
-Finding = Died | Complaint | Printed | LockedCall | RaceReport | Verdict
+Finding = Died | Complaint | Printed | LockedCall | BusyLoop | RaceReport | Verdict
 ToJudge = Call | Put | Save | Declare | Answer | ServiceEvent | Finding
 
 

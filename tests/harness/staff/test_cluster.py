@@ -28,6 +28,10 @@ from test_repeated_grading import BAD, GOOD
 pytestmark = needs_sandbox
 
 HOW = ["--sim", "--trials", "2", "--confirm", "0", "--seed", "1", "--give-up", "1"]
+ELECTIONS = "import pytest\npytestmark = pytest.mark.own\n" + "".join(
+    f"def TestWith{n}Servers2A(make_config):\n    with make_config({n}) as cfg:\n        cfg.checkOneLeader()\n"
+    for n in (2, 3, 4)
+)
 ODD = [
     BAD,
     HOSTILE["aborts"][0],
@@ -48,7 +52,7 @@ def records_of(folder: Path) -> list[dict[str, object]]:
     for file in sorted(folder.glob("runs/*/box/report/records.jsonl")):
         for line in file.read_bytes().splitlines():
             record = json.loads(line)
-            del record["elapsed"]
+            del record["elapsed"], record["repeat"]  # the command has the path of the test's file on its machine
             found.append(record)
     return sorted(found, key=lambda r: (r["test"], r["trial"]))
 
@@ -59,12 +63,14 @@ def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
     """bench_cluster.py does the same with two hundred submissions."""
     for number, source in enumerate(ODD):
         (tmp_path / f"odd{number}.py").write_text(source)
+    (tmp_path / "test_elections.py").write_text(ELECTIONS)
+    how = [*HOW, "--with", f"{tmp_path}/test_elections.py", "-m", "own"]
     everybody = [*map(str, tmp_path.glob("odd*.py")), *hand_in(tmp_path / "in", 2)]
-    _, ending, _ = with_accidents(tmp_path, 2, everybody, 24, *HOW)
+    _, ending, _ = with_accidents(tmp_path, 2, everybody, 32, *how)
     assert "the scheduler does not answer any more" in ending
     assert "Nothing is lost: the same command goes on" in ending
     out, undisturbed = tmp_path / "out", tmp_path / "undisturbed"
-    assert main(["grade", *everybody, *HOW, "--out", str(undisturbed), "-n", "2"]) == 0
+    assert main(["grade", *everybody, *how, "--out", str(undisturbed), "-n", "2"]) == 0
     assert (out / "grades.csv").read_bytes() == (undisturbed / "grades.csv").read_bytes()
     for name in ("s000", "odd0", "odd1"):  # correct, broken, and one that ends its process
         assert (out / name / "results.json").read_text() == (undisturbed / name / "results.json").read_text()

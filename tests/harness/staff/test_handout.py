@@ -107,7 +107,7 @@ def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
     Handout("2B", harness=False, grading=Grading(parts="not 2D"), names=names).make(tmp_path)
     readme = (tmp_path / "README.md").read_text()
     assert "The tests of parts 2A to 2C are graded: see [How you are graded](#how-you-are-graded)." in readme
-    assert "This handout does not contain part 2C yet." in readme
+    assert "The lab's tests of part 2C are not in this handout." in readme
     assert "Each test of parts 2A to 2C has 20 trials" in readme
 
 
@@ -236,6 +236,12 @@ def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytes
     said = capsys.readouterr().out
     assert "updated: tests/test_3a.py\n" in said
     assert "removed" not in said
+
+
+def test_update_keeps_a_lab_3_of_the_course(tmp_path: Path) -> None:
+    (tmp_path / "test_3a.py").write_text("# the course's own\n")
+    Handout(tests=[tmp_path / "test_3a.py"], harness=False).make(tmp_path / "tree")
+    assert Handout("2A").update(tmp_path / "tree")[1:] == ["nothing has changed"]
 
 
 def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -148,6 +148,28 @@ def test_points_may_name_tests_of_other_parts_but_no_unknown_test() -> None:
         collect(Grading(points=points | {"TestBasicAgre2B": 1.0}))
 
 
+OWN_LAB_3 = """
+import pytest
+
+pytestmark = getattr(pytest.mark, "3A")
+
+def TestTerm3A(make_config):
+    with make_config(3) as cfg:
+        leader = cfg.checkOneLeader()
+        assert cfg.rafts[leader].currentTerm == cfg.GetState(leader)[0]
+"""
+
+
+@needs_sandbox
+def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) -> None:
+    (tmp_path / "test_3a.py").write_text(OWN_LAB_3)
+    file = written(tmp_path, 'parts = "3A"\ntests = ["test_3a.py"]\nmode = "sim"\ntrials = 1\nseed = 1')
+    course = Course(tmp_path)
+    course.hand_in("ann.py", GOOD)
+    assert main(["grade", f"{course.folder}/ann.py", "--out", str(course.out), "--policy", str(file)]) == 0
+    assert [(test["test"], test["score"]) for test in grades_of(course.out)["ann"]["tests"]] == [("TestTerm3A", 10)]
+
+
 def test_confirm_key_adds_trials(tmp_path: Path) -> None:
     grading = read(written(tmp_path, "trials = 50\nconfirm = 3"))
     assert grading.all_trials == grading.scoring.trials == 53
