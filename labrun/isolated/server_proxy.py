@@ -166,6 +166,8 @@ class Server:
 
         Raises AttributeError and LabFailure.
         """
+        if self._shared.closed:  # pytest may still look at the proxies, and must not get the trial's failure again
+            raise AttributeError(f"{name} cannot be read, because the trial is over")
         answer = self._ask(wire.Read(next(self._ids), name, part), wire.Done, wire.Mistake, wire.Raised)
         match self._wait(f"reading {name}", answer):
             case None:

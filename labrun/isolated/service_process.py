@@ -18,15 +18,20 @@ __tracebackhide__ = True
 
 
 class ServiceMaker:
-    """Makes the objects of one process. `import_module` and `send` are those of its SolutionServer."""
+    """Makes the objects of one process. `import_module` and `send` are those of its SolutionServer.
 
-    def __init__(
-        self, raft: ModuleType, service: ModuleType, import_module: Callable[[str], Any], send: Callable[[Any], None]
-    ) -> None:
-        self._service = service
+    Create it before the solution is loaded: from then on, `raft.x` may name a file of the solution.
+    """
+
+    def __init__(self, import_module: Callable[[str], Any], send: Callable[[Any], None]) -> None:
         self._import = import_module
-        observer = _Observer(send, import_module("raft.command_summary").summarize)
-        self._raft_maker = import_module("kvraft.observed_raft").RaftMaker(raft.Make, (0, 0), observer)
+        self._observer = _Observer(send, import_module("raft.command_summary").summarize)
+        self._observed_raft = import_module("kvraft.observed_raft")
+
+    def use(self, raft: ModuleType, service: ModuleType) -> None:
+        """Take the modules of the solution."""
+        self._service = service
+        self._raft_maker = self._observed_raft.RaftMaker(raft.Make, (0, 0), self._observer)
 
     def make(self, ends: Any, me: int, persister: Any, maxraftstate: int) -> list[Any]:
         """Return a server and its Raft, or a clerk if `me` is negative."""

@@ -121,7 +121,7 @@ class SolutionServer:
         self._verdicts = verdicts
         self._see_call = see_call
         self._lines: Any = _Lines(judge.send)
-        self._raft: Any = None  # the solution's module
+        self._raft: Any = None  # in lab 2, the solution's module
         self._service: Any = None  # in lab 3, a ServiceMaker
         self._parts: list[Any] = []  # the objects with RPC handlers
         self._handlers: Any = None  # a labrpc.Server
@@ -143,11 +143,13 @@ class SolutionServer:
             module._exit = functools.partial(self._exit, module._exit, os.getpid())
         sys.breakpointhook = self._breakpoint
         self._answering[question.id] = self._threading.get_ident()
-        self._raft = load(question.solution())
-        if question.service is not None:
+        if question.service is None:
+            self._raft = load(question.solution())
+        else:
             from labrun.isolated.service_process import ServiceMaker  # here, as fewer modules start faster
 
-            self._service = ServiceMaker(self._raft, load(question.service.solution()), self._import, self._judge.send)
+            self._service = ServiceMaker(self._import, self._judge.send)
+            self._service.use(load(question.solution()), load(question.service.solution()))
 
     def serve(self) -> None:
         """Make the server when the judge asks for it. Other threads answer all later questions."""
