@@ -55,9 +55,14 @@ def claim() -> None:
         return
     sys.meta_path.insert(0, _FINDER)
     for name, module in list(sys.modules.items()):
-        package, file = name.partition(".")[0], getattr(module, "__file__", None)
-        if package in _FINDER.packages and not (file and Path(os.path.abspath(file)).is_relative_to(HOME / package)):
+        package = name.partition(".")[0]
+        if package in _FINDER.packages and not _is_of_lab(module, package):
             del sys.modules[name]
+
+
+def _is_of_lab(module: ModuleType, package: str) -> bool:
+    file = getattr(module, "__file__", None)
+    return file is not None and os.path.abspath(file).startswith(os.path.join(HOME, package, ""))
 
 
 def has_own_kvraft(folders: Iterable[str | Path]) -> bool:
@@ -81,11 +86,8 @@ def lab_kvraft_hidden() -> Iterator[None]:
     packages, finder = _FINDER.packages, sys.path_importer_cache.get(str(HOME))
     _FINDER.packages -= {"kvraft"}
     sys.path_importer_cache[str(HOME)] = _WithoutKvraft(str(HOME), *LOADERS)
-    of_lab = {
-        name: sys.modules.pop(name)
-        for name, module in list(sys.modules.items())
-        if name.partition(".")[0] == "kvraft" and Path(getattr(module, "__file__", "") or "").parent == HOME / "kvraft"
-    }
+    names = [name for name in sys.modules if name.partition(".")[0] == "kvraft"]
+    of_lab = {name: sys.modules.pop(name) for name in names if _is_of_lab(sys.modules[name], "kvraft")}
     try:
         yield
     finally:

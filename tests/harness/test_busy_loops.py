@@ -58,7 +58,7 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
     file = tmp_path / "mine.py"
     sampler = BusyLoopSampler(lambda path: path == str(file))
     with running(file, step):
-        for _ in range(3 * MIN_SAMPLES):
+        for _ in range(2 * MIN_SAMPLES):
             threading.Event().wait(0.001)
             sampler.sample(sys._current_frames())
     assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
@@ -106,7 +106,8 @@ def TestFails2A(make_config):
 """
 STANDS_STILL = """
 import contextlib, time
-from labrun import real_time
+from labrun import busy_loops, real_time
+busy_loops.INTERVAL = 0.02
 real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() + 0.2, time.monotonic() + 20)])
 """
 

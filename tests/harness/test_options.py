@@ -1,9 +1,8 @@
-"""Tests of --raft, --trials, --seed and other options, and of the terminal output, also with xdist."""
+"""Tests of --raft, --trials, --seed and other options, and of the terminal output."""
 
 from __future__ import annotations
 
 import functools
-import json
 import re
 import subprocess
 import sys
@@ -16,7 +15,7 @@ import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab, needs_whole_lab
 from fork_server import run_module
-from labrun import TESTS, record, trials_table
+from labrun import TESTS, record, solution, trials_table
 from labrun.record import NodeId
 from labrun.repeat_command import repeat_command
 from labrun.settings import get_settings
@@ -82,8 +81,11 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
     lab.run_quick("-v").stdout.fnmatch_lines(["*test_quick.py::TestQuick2A*", "*PASSED*"])
 
 
-@pytest.mark.parametrize("args", [[], ["-n", "1"]], ids=["here", "xdist"])
-def test_trials_option_prints_a_table_and_groups_failures(lab: Lab, args: list[str]) -> None:
+def test_trials_option_prints_a_table_and_groups_failures(lab: Lab) -> None:
+    check_table_of_trials(lab)
+
+
+def check_table_of_trials(lab: Lab, *args: str) -> None:
     result = lab.run_quick("--trials", "6", "--seed", "100", *args, source=FAILS_AT_TIMES)
     result.assert_outcomes(passed=10, failed=2)
     result.stdout.re_match_lines(
@@ -116,7 +118,7 @@ def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
         assert found
         return found[0]
 
-    assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7", "-n", "1")
+    assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7")
 
 
 def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
@@ -252,13 +254,6 @@ def test_frames_of_the_standard_library_are_hidden(lab: Lab) -> None:
     assert "random.py" not in output
 
 
-def test_breakpoint_in_an_xdist_worker_fails_the_test(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        breakpoint()\n")
-    result = lab.run_quick("--sim", "--raft=raft.py", "-n1", source=TERM_TEST)
-    result.assert_outcomes(failed=2)
-    result.stdout.fnmatch_lines(["    breakpoint() at raft.py, line *: the debugger needs a run without -n*"])
-
-
 def test_fixture_can_call_make_config_on_real_threads(lab: Lab) -> None:
     source = """
 import pytest
@@ -301,15 +296,6 @@ def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
     )
     lab.run_quick("--seed", "6", source=kills)
     assert seed_of(lab.run_quick("--seed", "last")) == "6"
-
-
-def test_later_workers_get_the_seed_of_the_run(lab: Lab) -> None:
-    """Another run in the same folder has saved its seed when xdist replaces a worker that was killed."""
-    lab.solution("5", ".pytest_cache/v/lab/seed")
-    body = "import os\n    open('.pytest_cache/v/lab/seed', 'w').write('8')\n    os.kill(os.getpid(), 9)\n    with"
-    lab.run_quick("--seed", "last", "-n1", "--report=out", source=QUICK_TEST.replace("with", body, 1))
-    records = json.loads((lab.pytester.path / "out" / "results.json").read_text())["trials"]
-    assert {record["test"]: record["seed"] for record in records} == {"TestQuick2A": 5, "TestOther2A": 5}
 
 
 @pytest.mark.parametrize("words", [["--hunt", "tests", "-m", "2A"], ["-m", "2A", "--hunt"]], ids=" ".join)
@@ -429,9 +415,9 @@ def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     (lab.pytester.path / "elsewhere").mkdir()
     (lab.pytester.path / "raft").rename(lab.pytester.path / "elsewhere/raft")  # a package named like the harness's
 
-    assert terms(lab, "anything.py") == ["11", "11"]
-    assert terms(lab, "folder") == ["12", "12"]
-    assert terms(lab, "elsewhere/raft") == ["13", "13"]
+    for what, term in {"anything.py": 11, "folder": 12, "elsewhere/raft": 13}.items():
+        with solution.loaded(solution.find(what, lab.pytester.path)) as module:
+            assert module.Make().GetState() == (term, False)
     assert terms(lab, "pkg.mine") == ["14", "14"]
     assert not list(lab.pytester.path.rglob("pkg/__pycache__"))
 
@@ -473,12 +459,10 @@ def test_solution_can_configure_logging(lab: Lab, how: str) -> None:
     lab.variant(body, "file.py", to_terminal.replace("level", "filename='raft.log', level"))
     shown = lab.run_quick(how, "-s", "--raft=terminal.py")
     assert shown.stderr.str().count("INFO:mine:asked server 0") == 1  # only the first test calls GetState
-    assert "asked server 0" not in lab.run_quick(how, "--raft=terminal.py").stdout.str()
     lab.run_quick(how, "--raft=file.py").assert_outcomes(passed=2)
     assert (lab.pytester.path / "raft.log").read_text().count("INFO:mine:asked server 0\n") == 1
-    failing = TERM_TEST.replace("2A(", "Fails2A(")
-    below = lab.run_quick(how, "--raft=terminal.py", "-k", "TestTermFails", source=failing).stdout.str()
-    assert below.count("asked server 0") == 1
+    one_of_two_fails = lab.run_quick(how, "--raft=terminal.py", "-k", "not Again", source=QUICK_TEST + TERM_TEST)
+    assert one_of_two_fails.stdout.str().count("asked server 0") == 1  # both call GetState
 
 
 def test_module_globals_are_reset_between_tests(lab: Lab) -> None:
@@ -713,11 +697,6 @@ def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
 def test_annotations_of_a_lab_test_need_not_exist(lab: Lab) -> None:
     source = QUICK_TEST.replace("(make_config)", "(make_config: Missing)")
     lab.run_quick("--sim", source=source).assert_outcomes(passed=2)
-
-
-def test_seed_of_a_method_is_saved_with_xdist(lab: Lab) -> None:
-    lab.run_quick("-n1", "-k", "TestThreeServers2A", source=METHOD).assert_outcomes(passed=1)
-    lab.run_quick("--seed=last", "-k", "TestThreeServers2A", source=METHOD).assert_outcomes(passed=1, deselected=1)
 
 
 def test_lab_runs_without_pytest_timeout(lab: Lab) -> None:

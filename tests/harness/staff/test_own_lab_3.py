@@ -23,7 +23,11 @@ def TestStore3A(make_config):
         assert cfg.raft(SERVERS - 1) is not None
         cfg.checkTerms()
 """
-HOWS = ["--trials=1", "--sim", "--isolate", "--isolate --sim"]
+HOWS = [
+    "--trials=1",
+    "--sim",
+    *(pytest.param(how, marks=pytest.mark.release) for how in ("--isolate", "--isolate --sim")),
+]
 
 
 @pytest.mark.parametrize("how", HOWS)

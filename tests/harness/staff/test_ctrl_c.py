@@ -30,7 +30,10 @@ def TestInterrupted2A(make_config):
 """
 
 
-@pytest.mark.parametrize("how", ["", "--sim", "--race", "--sim-check", "--isolate", "--isolate --sim", "--sim -n1"])
+OTHER_WAYS = ["--race", "--sim-check", "--isolate", "--isolate --sim", "--sim -n1"]
+
+
+@pytest.mark.parametrize("how", ["", "--sim", *(pytest.param(how, marks=pytest.mark.release) for how in OTHER_WAYS)])
 def test_ctrl_c_leaves_picture_and_columns(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
     monkeypatch.setenv("BROWSER", "true")
