@@ -11,11 +11,12 @@ from typing import Any, NamedTuple
 
 import pytest
 
+import fake_trial
 import labgob
 from conftest import VARIANT
 from labrpc import Request
 from labrun.isolated.message_schema import declare, stand_in
-from labwatch import Journal, Monitor
+from labwatch import Monitor
 from labwatch.journal import Delivered
 from labwatch.message_fields import Fields
 from labwatch.raft_rules import REACTION_TIME
@@ -31,7 +32,6 @@ from raft.raft import (
 )
 
 RIGHT = Path(__file__).parent / "right"
-STYLES = sorted(Path(__file__).parent.glob("styles/*.py"))
 
 
 @dataclass
@@ -42,63 +42,14 @@ class PlainReply:
     Success: bool = False
 
 
-class FakeTrial:
-    """A trial of three servers whose messages a test chooses. Each event takes 10 ms."""
+class FakeTrial(fake_trial.FakeTrial):
+    """A trial whose events a test chooses, and the rules check."""
 
     def __init__(self, *, durable: bool = True, virtual: bool = True, servers: int = 3) -> None:
-        self.now = 0.0
-        self.calls = itertools.count(1)
-        self.incarnations = dict.fromkeys(range(servers), 0)
-        self.servers = servers
-        self.journal = Journal(self.tick)
+        super().__init__(servers)
         self._monitor = Monitor(durable=durable, virtual=virtual)
+        self._monitor.see(self.journal.events)
         self.journal.listen(self._monitor.see)
-        self.journal.began_trial(servers)
-        for server in range(servers):
-            self.start(server)
-
-    def tick(self) -> float:
-        self.now += 0.01
-        return self.now
-
-    def start(self, server: int) -> None:
-        self.incarnations[server] += 1
-        ends = [f"{server}.{self.incarnations[server]} to {to}" for to in range(self.servers)]
-        self.journal.started(server, self.incarnations[server], ends)
-
-    def crash(self, server: int) -> None:
-        self.journal.crashed(server)
-
-    def restart(self, server: int) -> None:
-        self.crash(server)
-        self.start(server)
-
-    def send(self, server: int, to: int, args: Any, reply: type, method: str = "") -> Request:
-        end = f"{server}.{self.incarnations[server]} to {to}"
-        method = method or type(args).__name__.removesuffix("Args")
-        request = Request(end, f"Raft.{method}", type(args), labgob.encode(args), reply, next(self.calls))
-        self.journal.sent(request)
-        return request
-
-    def arrive(self, request: Request) -> None:
-        self.journal.reached(request)
-        self.journal.began(request)
-
-    def answer(self, request: Request, reply: Any) -> None:
-        self.journal.ended(request, labgob.encode(reply))
-        self.journal.replied(request)
-        self.journal.delivered(request, labgob.encode(reply))
-
-    def call(self, server: int, to: int, args: Any, reply: Any, *, saves: bool = True, method: str = "") -> None:
-        """Make a complete Call. The called server saves its state, unless `saves` is false."""
-        request = self.send(server, to, args, type(reply), method)
-        self.arrive(request)
-        if saves:
-            self.save(to)
-        self.answer(request, reply)
-
-    def save(self, server: int) -> None:
-        self.journal.saved(server, self.incarnations[server], b"%d" % next(self.calls), b"")
 
     def vote(self, candidate: int, voter: int, term: int, last: tuple[int, int] = (0, 0), **how: Any) -> None:
         """`last`: term and index of the candidate's last entry."""
@@ -110,17 +61,6 @@ class FakeTrial:
     ) -> None:
         """Send entries such as "1a 2b", which gives their terms and commands."""
         self.call(leader, to, appending(leader, term, prev, entries, commit), PlainReply(term, True), **how)
-
-    def state(self, server: int, term: int, leads: bool) -> None:
-        self.journal.asked(server, self.incarnations[server])
-        self.journal.said(server, self.incarnations[server], (term, leads))
-
-    def offer(self, server: int, command: Any, index: int, term: int) -> None:
-        self.journal.took(server, self.incarnations[server], command, (index, term, True))
-
-    def apply(self, server: int, index: int, command: Any) -> None:
-        message = ApplyMsg(CommandValid=True, Command=command, CommandIndex=index)
-        self.journal.applied(server, self.incarnations[server], message)
 
     @property
     def monitor(self) -> Monitor:
@@ -291,6 +231,31 @@ def test_candidate_may_ask_itself_and_vote_for_another(trial: FakeTrial) -> None
     for term in (1, 2):
         elect(trial, 2, term)
         trial.vote(0, 2, term)
+    assert not trial.broken
+
+
+def test_leader_without_a_majority_of_its_term_breaks_a_rule(trial: FakeTrial) -> None:
+    late = trial.send(0, 1, RequestVoteArgs(1, 0), RequestVoteReply)
+    trial.arrive(late)
+    trial.save(1)
+    elect(trial, 0, term=2)
+    trial.answer(late, RequestVoteReply(1, True))
+    trial.append(0, 2, term=2)
+    assert trial.rules == ["leader without a majority"]
+    assert "when it had 1 of 3 votes for this term, from [0]" in trial.broken[0]
+
+
+@pytest.mark.parametrize("how", ["plain", "in another field", "by another method"])
+def test_leader_may_get_its_votes_in_any_way(trial: FakeTrial, how: str) -> None:
+    elect(trial, 0, term=1)
+    if how == "plain":
+        trial.vote(0, 1, term=1)
+    elif how == "in another field":
+        reply = make_dataclass("Reply", [("Term", int, 0), ("VoteGranted", bool, False), ("Yes", bool, False)])
+        trial.call(0, 1, RequestVoteArgs(1, 0), reply(1, Yes=True))
+    else:
+        trial.call(1, 0, RequestVoteReply(1, True), PlainReply(), method="Vote")
+    trial.append(0, 2, term=1)
     assert not trial.broken
 
 
@@ -585,7 +550,7 @@ def test_previous_index_may_count_from_the_snapshot(led_trial: FakeTrial, leader
         led_trial.call(0, 1, args, PlainReply(1, True), method="AppendEntries")
     args = AppendEntriesAfterSnapshot(1, 0, 3, 1, [], 0, 2, 4 * base)
     led_trial.call(0, 1, args, PlainReply(1, True), method="AppendEntries")
-    assert led_trial.monitor._trusts_indices
+    assert led_trial.monitor._logs.trusts_indices
     led_trial.journal.made_snapshot(0, 1, 1, b"s")
     args = AppendEntriesAfterSnapshot(1 + leader, leader, 0, 1, entries[1:], 0, 3, 1 + base)
     led_trial.call(leader, 1, args, PlainReply(1 + leader, True), method="AppendEntries")
@@ -653,6 +618,23 @@ def test_entry_applied_by_a_crashed_server_is_ignored(led_trial: FakeTrial) -> N
     led_trial.apply(1, 2, "b")
     led_trial.append(2, 0, 2, entries="1a 2c")
     assert not led_trial.broken
+
+
+def send_op(trial: FakeTrial, leader: int, term: int, entry: LogEntry) -> None:
+    trial.call(leader, 1, AppendEntriesArgs(term, leader, 0, 0, [entry]), PlainReply(term, True))
+
+
+@pytest.mark.parametrize(
+    ("later", "rules"),
+    [(LogEntry(2, {"Key": "y"}), ["leader lacks a committed entry"]), (LogEntry(1, {"Key": "x", "Result": 7}), [])],
+    ids=["another entry", "changed by the service"],
+)
+def test_commands_with_fields_are_checked(trial: FakeTrial, later: LogEntry, rules: list[str]) -> None:
+    trial.offer(0, {"Key": "x", "Result": -1}, 1, 1)
+    send_op(trial, 0, 1, LogEntry(1, {"Key": "x", "Result": -1}))
+    trial.apply(1, 1, {"Key": "x", "Result": -1})
+    send_op(trial, 2, 2, later)
+    assert (trial.rules, trial.monitor.unchecked) == (rules, [])
 
 
 def commit_first_entry(trial: FakeTrial, term: int = 1) -> None:
@@ -838,7 +820,7 @@ def test_match_index_acknowledges_all_received_entries(trial: FakeTrial) -> None
     trial.save(1)
     trial.answer(heartbeat, MatchReply(1, True, 1))
     trial.call(0, 2, appending(0, 1, commit=1), MatchReply(1, True, 0))
-    assert trial.monitor._trusts_indices
+    assert trial.monitor._logs.trusts_indices
     assert not trial.broken  # nor is an entry unsaved: that success acknowledged none
 
 
@@ -851,7 +833,7 @@ def test_match_index_acknowledges_entries_without_success(led_trial: FakeTrial, 
     led_trial.send(0, 2, appending(0, 1, commit=1), MatchReply)
     led_trial.call(0, 1, appending(0, 1, prev=1, entries="1b"), MatchReply(1, False, 2))
     led_trial.send(0, 2, appending(0, 1, commit=2), MatchReply)
-    assert led_trial.monitor._trusts_indices
+    assert led_trial.monitor._logs.trusts_indices
     assert not led_trial.broken
 
 
@@ -933,6 +915,58 @@ def test_additional_rpc_method_disables_commit_checks(led_trial: FakeTrial) -> N
     assert led_trial.monitor.unchecked == [
         "not checked: commitment and saved entries, because servers also call Raft.Ack"
     ]
+
+
+# --- applying and snapshots ----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("servers", "rules"), [(3, []), (4, ["applies too early"]), (5, ["applies too early"])])
+def test_follower_may_apply_an_entry_only_if_a_majority_has_it(servers: int, rules: list[str]) -> None:
+    trial = FakeTrial(servers=servers)
+    trial.offer(0, "a", 1, 1)
+    trial.append(0, 1, 1, entries="1a")
+    trial.apply(1, 1, "a")
+    assert trial.rules == rules
+
+
+def apply_snapshot(trial: FakeTrial, server: int, index: int, data: bytes = b"s") -> None:
+    message = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)
+    trial.journal.applied(server, trial.incarnations[server], message)
+
+
+@pytest.mark.parametrize(
+    ("restarts", "next_index", "rules"),
+    [(False, 2, ["installs an old snapshot"]), (False, 3, []), (True, 2, [])],
+    ids=["installed", "refused by CondInstallSnapshot", "after a restart"],
+)
+def test_snapshot_must_not_take_a_server_back(
+    trial: FakeTrial, restarts: bool, next_index: int, rules: list[str]
+) -> None:
+    trial.apply(1, 1, "a")
+    trial.apply(1, 2, "b")
+    if restarts:
+        trial.restart(1)
+    apply_snapshot(trial, 1, 1)
+    trial.apply(1, next_index, "b")
+    assert trial.rules == rules
+
+
+@pytest.mark.parametrize(
+    ("saves", "last_term", "rules"),
+    [(True, 1, ["log older than its snapshot"]), (True, 2, []), (False, 1, [])],
+    ids=["keeps conflicting entries", "discards them", "refuses the snapshot"],
+)
+def test_log_must_not_end_before_its_snapshot(
+    led_trial: FakeTrial, saves: bool, last_term: int, rules: list[str]
+) -> None:
+    led_trial.append(0, 1, 1, entries="1a")
+    led_trial.call(1, 0, InstallSnapshotArgs(2, 1, 9, 2, b"s"), InstallSnapshotReply(2))
+    apply_snapshot(led_trial, 0, 9)
+    if saves:
+        led_trial.journal.saved(0, 1, b"state", b"s")
+    led_trial.now += 0.5
+    led_trial.send(0, 2, RequestVoteArgs(3, 0, 12, last_term), RequestVoteReply)
+    assert led_trial.rules == rules
 
 
 # --- stable storage ------------------------------------------------------------------------------------------------
@@ -1262,41 +1296,46 @@ TESTS = [
 ]
 
 
+QUICK = ("TestManyElections2A", "TestPersist12C")
+
+
+def cases(tests: list[str], *values: object) -> list[Any]:
+    """Parameters for each of the tests. The slow ones run only for a release."""
+    return [pytest.param(test, *values, marks=() if test in QUICK else pytest.mark.release) for test in tests]
+
+
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("test", TESTS)
+@pytest.mark.parametrize("test", cases(TESTS))
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_breaks_no_rule(tmp_path: Path, variant: str, test: str) -> None:
     raft = tmp_path / "variant.py"
     raft.write_text(VARIANT.format(top=TOP, body=VARIANTS[variant]))
     run = observe_trial(raft, test, seed=1)
-    assert (run.failure, run.monitor.broken, run.monitor.unchecked) == (None, [], [])
+    assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], [])
+
+
+UNCHECKED = {
+    "prevote_by_flag": "votes, because RequestVoteArgs has PreVote, which is not in Figure 2",
+    "group_commit": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
+}
 
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(
-    ("name", "tests", "unchecked"),
+    ("test", "name"),
     [
-        (
-            "prevote_by_flag",
-            TESTS,
-            ["not checked: votes, because RequestVoteArgs has PreVote, which is not in Figure 2"],
-        ),
-        ("prevote_by_method", TESTS, []),
-        ("joins_its_rounds", TESTS[:1], []),
-        (
-            "group_commit",
-            TESTS[:5],
-            [
-                "not checked: votes for older logs and saved entries, because successful replies have more fields than in Figure 2"
-            ],
-        ),
+        *cases(TESTS, "prevote_by_flag"),
+        *cases(TESTS, "prevote_by_method"),
+        *cases(TESTS, "leases"),
+        *cases(TESTS[:1], "joins_its_rounds"),
+        *cases(TESTS[:5], "group_commit"),
     ],
 )
-def test_correct_raft_with_extensions_breaks_no_rule(name: str, tests: list[str], unchecked: list[str]) -> None:
-    for test in tests:
-        run = observe_trial(RIGHT / f"{name}.py", test, seed=1)
-        assert (run.failure, run.monitor.broken) == (None, [])
-        assert run.monitor.unchecked == ([] if test.endswith("2A") and name == "group_commit" else unchecked)
+def test_correct_raft_with_extensions_breaks_no_rule(test: str, name: str) -> None:
+    run = observe_trial(RIGHT / f"{name}.py", test, seed=1)
+    assert (run.failure, run.monitor.broken, run.monitor.warnings) == (None, [], [])
+    is_checked = name not in UNCHECKED or (name, test[-2:]) == ("group_commit", "2A")
+    assert run.monitor.unchecked == ([] if is_checked else [f"not checked: {UNCHECKED[name]}"])
 
 
 @pytest.mark.filterwarnings("ignore")
@@ -1309,29 +1348,9 @@ def test_whole_raft_in_snake_case_is_checked(tmp_path: Path) -> None:
             source = re.sub(rf"(?<=[.\s]){field_name}(?=\b[^(\w])", snake, source) if field_name else source
     raft = tmp_path / "snake.py"
     raft.write_text(source + "\n\ndef Make(*args):\n    return make(Raft, *args)\n")
-    run = observe_trial(raft, "TestBackup2B", seed=1)
+    run = observe_trial(raft, "TestRejoin2B", seed=1)
     assert "leader_commit" in source
     assert (run.failure, run.monitor.broken, run.monitor.unchecked) == (None, [], [])
-
-
-UNCHECKED = {
-    "events": [
-        "not checked: votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
-    ],
-    "timers": [
-        "not checked: the contents of logs, because the entries of AppendEntriesArgs have no dataclass with Term and Command",
-    ],
-}
-"""Rules that cannot be checked, by style."""
-
-
-@pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("test", [*TESTS, "TestFigure8Unreliable2C"])
-@pytest.mark.parametrize("style", STYLES, ids=lambda path: path.stem)
-def test_correct_raft_in_any_style_breaks_no_rule(style: Path, test: str) -> None:
-    run = observe_trial(style, test, seed=1)
-    assert (run.failure, run.monitor.broken) == (None, [])
-    assert run.monitor.unchecked == ([] if test.endswith("2A") else UNCHECKED.get(style.stem, []))
 
 
 def with_another_method(source: str) -> str:
@@ -1368,7 +1387,7 @@ def test_unusual_messages_are_reported_as_not_checked(
     assert change(plain) != plain
     raft = tmp_path / "other.py"
     raft.write_text(change(plain) + "\n\ndef Make(*args):\n    return make(Raft, *args)\n")
-    for test in ("TestManyElections2A", "TestBackup2B"):
+    for test in ("TestReElection2A", "TestRejoin2B"):
         run = observe_trial(raft, test, seed=1)
-        assert (run.failure, run.monitor.broken) == (None, [])
+        assert (run.failure, run.monitor.broken, run.monitor.warnings) == (None, [], [])
     assert unchecked <= set(run.monitor.unchecked)

@@ -1,4 +1,4 @@
-"""Notice a leader that leads on although it has received a newer term, for labwatch.raft_rules.
+"""Notice a leader that leads on although it has received a newer term.
 
 Section 5.1: if a "leader discovers that its term is out of date, it immediately reverts to follower state". Here
 "immediately" means within REACTION_TIME after the end of the round of Calls with that reply, because a Raft may wait

@@ -1,0 +1,53 @@
+"""What the rules have found in one trial: violations, warnings, hints, and rules that cannot be checked."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from labwatch import journal as j
+
+
+@dataclass(frozen=True)
+class Broken:
+    """A violation of a rule. `events` are the journal numbers of the two events that contradict each other."""
+
+    rule: str  # a short name, such as "two votes"
+    message: str
+    time: float  # s, of the second event
+    events: tuple[int, int]
+
+
+class Findings:
+    """The first finding of each kind."""
+
+    def __init__(self) -> None:
+        self.violations: dict[str, Broken] = {}  # by rule
+        self.warnings: dict[str, str] = {}  # by kind
+        self.hints: list[str] = []
+        self.unchecked: dict[str, bool] = {}  # by text: whether it is about logs
+
+    def report(self, rule: str, message: str, first: j.Event, second: j.Event) -> None:
+        self.violations.setdefault(rule, Broken(rule, message, second.time, (first.number, second.number)))
+
+    def warn(self, kind: str, text: str) -> None:
+        self.warnings.setdefault(kind, f"{kind}: {text}")
+
+    def hint(self, kind: str, text: str) -> None:
+        if not any(hint.startswith(kind) for hint in self.hints):
+            self.hints.append(kind + text)
+
+    def skip(self, what: str) -> None:
+        self.unchecked[f"not checked: {what}"] = False
+
+    def skip_logs(self, what: str) -> None:
+        self.unchecked[f"not checked: {what}"] = True
+
+
+def time_of(e: j.Event) -> str:
+    return f"{e.time:.3f} s"
+
+
+def short(value: Any) -> str:
+    text = repr(value)
+    return text if len(text) <= 40 else f"{text[:40]}..."
