@@ -2,24 +2,26 @@
 
 A scenario is a number of servers and a list of calls of the harness (`disconnect`, `crash1`, `Start`, ...) with pauses.
 Each runs in its own simulated world, and is checked against the lab's checks and the paper's rules. The first scenario
-that fails is shrunk as long as it still fails in the same way.
+that fails is shrunk as long as it still fails in the same way. If none fails, the first one with a warning is shrunk.
 
     scenario      a scenario, and how its steps become lines of a lab test
+    patterns      sequences of steps for situations that random steps rarely bring about
+    situations    what a scenario has brought about, so that the hunt can prefer what it has rarely seen
     generate      random scenarios for a part of the lab, and smaller variants of a scenario
     execute       run one scenario in one simulated world
     search        the hunt: generate scenarios until one fails, then shrink it
     pytest_items  the hunt as a test of pytest, and its report
 
-**Correct Rafts pass.** After the last step, all servers are restarted and connected, and the network is reliable. Then
+**Correct Rafts pass.** After the last step, all servers are restarted and connected, and all delays end. Then
 there must be one leader (2A), or the servers must agree on a new command (`Config.one`, from 2B on). If only this final
 check fails, the scenario runs again with a pause of 7 s before the check, because a Call to a disconnected server may
 take up to 7 s. Commands are unique. There are few of them, so that a leader has time to decrease nextIndex by one entry
 for each refused AppendEntries. 2A and 2B have no crashes, because their Rafts save no state. In lab 3, clients use the
 service during the whole scenario, and the history of their operations is checked.
 
-**A hunt can be repeated.** The seed of the hunt and the number of a scenario determine the scenario and the seed of its
-world. With a number of scenarios (`--hunt 500x`), a hunt gives the same result on each machine with the same version of
-Python. With a number of seconds (`--hunt 60`), it runs more scenarios on a faster machine. Shrinking is limited by the
-number of runs. A hunt starts with the scenario that failed in the previous hunt. With `-n`, each process has its own
-seed.
+**A hunt can be repeated.** The seed of the hunt and the solution determine the scenarios and the seeds of their
+worlds. With a number of scenarios (`--hunt 500x`), a hunt gives the same result on each machine with the same version
+of Python. With a number of seconds (`--hunt 60`), it runs more scenarios on a faster machine. Shrinking is limited by
+the number of runs. A hunt starts with the scenario that failed in the previous hunt. With `-n`, each process has its
+own seed.
 """

@@ -12,12 +12,14 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labrun.hunt.scenario import Scenario, ScenarioRun
+from labrun.hunt.situations import Situation, Situations
 from labrun.record import Cause, cause_of, message_of, without_numbers
 from labrun.rule_check import PaperBroken
 from labrun.solution import Solution, SolutionError
 from labrun.virtual_time import VirtualTrial
 from labsim import Unsupported, World
 from labsim.scheduler import Schedule
+from labwatch import Journal
 from raft.config import Config
 
 __tracebackhide__ = True
@@ -30,6 +32,13 @@ class ScenarioTrial(VirtualTrial):
     scenario: Scenario
     wait_for_calls: bool  # pause before the last check
     scenario_run: ScenarioRun | None = field(default=None, init=False)
+    situations: Situations = field(default_factory=Situations, init=False)
+
+    def _start_journal(self, world: World, *, virtual: bool) -> Journal | None:
+        journal = super()._start_journal(world, virtual=virtual)
+        assert journal is not None
+        journal.listen(self.situations.see, self.situations.KINDS)
+        return journal
 
     def _test(self, world: World) -> Callable[[Callable[..., Config]], object]:
         assert self.rules is not None
@@ -82,6 +91,12 @@ class Outcome:
     steps: int = 0  # the number of lines without those that repair and check the cluster
     kind: tuple[Cause, str] | None = None  # equal for failures of one kind; None if the scenario passed
     message: str = ""
+    warnings: dict[str, str] = field(default_factory=dict)  # of the paper's rules, by kind
+    situations: list[Situation] = field(default_factory=list)
+
+    def is_like(self, other: Outcome) -> bool:
+        """Whether it has the other outcome's kind of failure, or if both have passed, the kind of its first warning."""
+        return self.kind == other.kind and (self.kind is not None or next(iter(other.warnings)) in self.warnings)
 
 
 def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bool = False) -> Outcome:
@@ -101,4 +116,7 @@ def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bo
     if run := trial.scenario_run:
         outcome.scenario = replace(scenario, steps=tuple(run.steps))
         outcome.lines, outcome.steps = run.lines, run.step_lines
+    if trial.rules:
+        outcome.warnings = {warning.partition(":")[0]: warning for warning in trial.rules.warnings}
+    outcome.situations = list(trial.situations.seen)
     return outcome

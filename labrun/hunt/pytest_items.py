@@ -18,14 +18,15 @@ from typing import Any
 
 import pytest
 
-from labrun.hunt.execute import Target
+from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.scenario import Scenario, Step, as_test
 from labrun.hunt.search import Found, Hunt
 from labrun.item_runner import ItemRunner
 from labrun.lab_tests import RUNNER, is_lab_3_wanted
 from labrun.options import Amount
 from labrun.record import NodeId, Record
-from labrun.settings import ALL_PARTS, PARTS, SERVICE_PARTS, get_settings, repeat_command
+from labrun.repeat_command import repeat_command
+from labrun.settings import ALL_PARTS, PARTS, SERVICE_PARTS, get_settings
 from labrun.solution import SolutionError
 from labrun.trials_table import counted
 from labrun.virtual_time import no_output
@@ -98,6 +99,10 @@ class HuntRunner(ItemRunner):
         try:
             with no_output():
                 found = self._repeat_last() or self.hunt.run()
+        except KeyboardInterrupt:
+            if self.hunt.last and (self.settings.picture or self.settings.columns):
+                self._repeat_with_journal(self.hunt.last)
+            raise
         finally:
             self._clear_progress()
             hunt = self.hunt
@@ -107,13 +112,36 @@ class HuntRunner(ItemRunner):
             )
         if found:
             self._save(found)
-            outcome = found.outcome
-            self.execution = self._target.trial(
-                outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
-            )
-            with no_output(), contextlib.suppress(Exception):
-                self.execution.run_and_check(repeatable=False)
+            self._repeat_with_journal(found.outcome)
             raise HuntFailure(found)
+        if hunt.warned:
+            self._show_warnings(hunt.warned.outcome)
+
+    def _repeat_with_journal(self, outcome: Outcome) -> None:
+        self.execution = self._target.trial(
+            outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
+        )
+        with no_output(), contextlib.suppress(Exception):
+            self.execution.run_and_check(repeatable=False)
+
+    def _show_warnings(self, shrunk: Outcome) -> None:
+        """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
+        for warning in shrunk.warnings.values():
+            self.warn(warning)
+        self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
+        for line in self._as_test(shrunk).splitlines():
+            self.print_line(line)
+        for kind, warning in self.hunt.warnings.items():
+            if kind not in shrunk.warnings:
+                self.warn(f"in another scenario: {warning}")
+
+    def _as_test(self, outcome: Outcome) -> str:
+        marker = f"seed={outcome.seed}"
+        if self.settings.race_share is not None:
+            marker += f", race={self.settings.race_share}"
+        if self.settings.schedule != "random":
+            marker += f', schedule="{self.settings.schedule}"'
+        return as_test(outcome.scenario, outcome.lines, marker)
 
     @property
     def _cache_keys(self) -> list[str]:
@@ -170,11 +198,6 @@ class HuntRunner(ItemRunner):
         found, s = self.hunt.found, self.settings
         if found:
             s = replace(s, hunt=Amount(scenarios=max(1, found.number)))
-            marker = f"seed={found.outcome.seed}"
-            if s.race_share is not None:
-                marker += f", race={s.race_share}"
-            if s.schedule != "random":
-                marker += f', schedule="{s.schedule}"'
-            record = record.changed(story=as_test(found.outcome.scenario, found.outcome.lines, marker))
+            record = record.changed(story=self._as_test(found.outcome))
         repeat = repeat_command(self.item.config, s, self.node, self.item.path)
         return record.changed(seed=self.hunt.seed, repeat=repeat)

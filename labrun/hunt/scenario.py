@@ -5,6 +5,10 @@ chooses the server in the running cluster, and executes lines of Python which ar
 is impossible at its time, such as a restart without a crashed server, has no lines.
 
 Servers are counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
+
+Steps that belong together name servers by their roles instead. The step `cast` assigns the roles: the leader gets role
+0, and the others get 1, 2 and so on. The roles stay when the leader changes. A set of roles is a number with one bit
+for each.
 """
 
 from __future__ import annotations
@@ -42,6 +46,9 @@ class Step(NamedTuple):
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms after the step
+    roles: int = 0  # the servers for the step, in place of `target`; the senders of messages
+    receivers: int = 0  # the roles that receive these messages
+    method: str = ""  # of these messages; "" for all
 
 
 @dataclass(frozen=True)
@@ -67,6 +74,9 @@ class ScenarioRun:
         self._partitioned = False
         self._faults: set[str] = set()  # the methods of the harness that have made the network worse
         self._commands = 0
+        self._cast = list(range(scenario.servers))  # by role: the server
+        self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
+        self._has_slow_services = False
 
     def run(self, make_config: Callable[..., Config]) -> None:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
@@ -82,11 +92,13 @@ class ScenarioRun:
         if of_service:
             yield f"cfg.start_clients({CLIENTS})"
         for step in self.scenario.steps:
-            lines = getattr(self, step.kind)(step.target, step.commands)
+            lines = getattr(self, step.kind)(step)
             if step.pause:
                 lines = itertools.chain(lines, [f"cfg.sleep({step.pause / 1000:g})"])
+            if step.kind == "cast":  # it has an effect even without lines
+                self.steps.append(step)
             for number, line in enumerate(lines):
-                if number == 0:
+                if number == 0 and step.kind != "cast":
                     self.steps.append(step)
                 self.step_lines += 1
                 yield line
@@ -103,9 +115,14 @@ class ScenarioRun:
             yield f"cfg.one({FINAL_COMMAND}, {self.scenario.servers}, True)"
 
     def _repair(self) -> Iterator[str]:
-        yield from self.calm()
+        step = Step("wait")
+        yield from self.calm(step)
         yield from _each(self._crashed, "cfg.start1({0})\ncfg.connect({0})")
-        yield from self.join_all()
+        yield from self.join_all(step)
+        yield from self.stop_holding(step)
+        yield from self.release(step)
+        if self._has_slow_services:
+            yield "cfg.delays.slow_services([])"
 
     @property
     def _live(self) -> set[int]:
@@ -116,48 +133,59 @@ class ScenarioRun:
         leader = self._rules.monitor.leader
         return sorted(among, key=lambda i: (i != leader, i))
 
-    def _choose(self, target: int, among: set[int]) -> Iterator[int]:
-        """Yield the server that `target` means, or nothing if there are none."""
-        if among:
-            yield self._order(among)[target % len(among)]
+    def _servers(self, roles: int) -> list[int]:
+        return sorted(server for role, server in enumerate(self._cast) if roles >> role & 1)
 
-    def wait(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def _choose(self, step: Step, among: set[int]) -> list[int]:
+        """Return those of the servers that have the step's roles, or else the one that its `target` means."""
+        if step.roles:
+            return [i for i in self._servers(step.roles) if i in among]
+        return [self._order(among)[step.target % len(among)]] if among else []
+
+    def cast(self, step: Step) -> Iterator[str]:
+        """Assign the roles."""
+        self._cast = self._order(self._cast)
+        yield from ()
+
+    def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
         yield from ()
 
-    def look(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def look(self, step: Step) -> Iterator[str]:
         """Call GetState of all servers, because the paper's rules check the answers."""
         yield from _each(self._live, "cfg.GetState({})")
 
-    def cut(self, target: int, count: int = 0) -> Iterator[str]:
-        for i in self._choose(target, self._live - self._disconnected):
+    def cut(self, step: Step) -> Iterator[str]:
+        for i in self._choose(step, self._live - self._disconnected):
             self._disconnected.add(i)
             yield f"cfg.disconnect({i})"
 
-    def join(self, target: int, count: int = 0) -> Iterator[str]:
-        for i in self._choose(target, self._disconnected):
+    def join(self, step: Step) -> Iterator[str]:
+        for i in self._choose(step, self._disconnected):
             self._disconnected.discard(i)
             yield f"cfg.connect({i})"
 
-    def join_all(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def join_all(self, step: Step) -> Iterator[str]:
         yield from _each(self._live if self._partitioned else self._disconnected, "cfg.connect({})")
         self._disconnected.clear()
         self._partitioned = False
 
-    def partition(self, target: int, count: int = 0) -> Iterator[str]:
-        """Split the running servers. The bits of `target` choose those on the leader's side."""
+    def partition(self, step: Step) -> Iterator[str]:
+        """Split the running servers. One side has the step's roles, or else the leader and the bits of `target`."""
         order = self._order(self._live)
-        one = sorted(i for place, i in enumerate(order) if place == 0 or target >> place & 1)
+        one = sorted(i for place, i in enumerate(order) if place == 0 or step.target >> place & 1)
+        if step.roles:
+            one = self._choose(step, self._live)
         other = sorted(set(order) - set(one))
-        if other:
+        if one and other:
             self._disconnected.clear()
             self._partitioned = True
             yield f"cfg.partition({one}, {other})"
 
-    def lossy(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def lossy(self, step: Step) -> Iterator[str]:
         yield from self._worsen("setunreliable")
 
-    def reorder(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def reorder(self, step: Step) -> Iterator[str]:
         yield from self._worsen("setlongreordering")
 
     def _worsen(self, method: str) -> Iterator[str]:
@@ -165,26 +193,59 @@ class ScenarioRun:
             self._faults.add(method)
             yield f"cfg.{method}(True)"
 
-    def calm(self, target: int = 0, count: int = 0) -> Iterator[str]:
+    def calm(self, step: Step) -> Iterator[str]:
         for method in sorted(self._faults, reverse=True):
             self._faults.remove(method)
             yield f"cfg.{method}(False)"
 
-    def burst(self, target: int, count: int) -> Iterator[str]:
-        """Send `count` commands to one server."""
-        for i in self._choose(target, self._live):
-            yield from self._start(f"cfg.rafts[{i}].Start({{}})", count)
+    def hold_requests(self, step: Step) -> Iterator[str]:
+        yield from self._hold(step)
 
-    def burst_everywhere(self, target: int, count: int) -> Iterator[str]:
-        """Send `count` commands to each server. Only the leader accepts them."""
+    def hold_replies(self, step: Step) -> Iterator[str]:
+        yield from self._hold(step)
+
+    def _hold(self, step: Step) -> Iterator[str]:
+        senders, receivers = self._servers(step.roles), self._servers(step.receivers)
+        if senders and receivers and len({*senders, *receivers}) > 1:
+            self._is_holding = self._has_held = True
+            method = f', "{step.method}"' if step.method else ""
+            yield f"cfg.delays.{step.kind}({senders}, {receivers}{method})"
+
+    def stop_holding(self, step: Step) -> Iterator[str]:
+        if self._is_holding:
+            self._is_holding = False
+            yield "cfg.delays.stop_holding()"
+
+    def release(self, step: Step) -> Iterator[str]:
+        """Let the held messages arrive: those from the step's roles, or all."""
+        if self._has_held:
+            self._has_held = self._is_holding or bool(step.roles)
+            yield f"cfg.delays.release({self._servers(step.roles) if step.roles else ''})"
+
+    def lose(self, step: Step) -> Iterator[str]:
+        if self._has_held:
+            self._has_held = self._is_holding
+            yield "cfg.delays.lose()"
+
+    def slow(self, step: Step) -> Iterator[str]:
+        self._has_slow_services = True
+        yield f"cfg.delays.slow_services({self._choose(step, set(self._cast))})"
+
+    def burst(self, step: Step) -> Iterator[str]:
+        """Send commands to one server."""
+        for i in self._choose(step, self._live):
+            yield from self._start(f"cfg.rafts[{i}].Start({{}})", step.commands)
+
+    def burst_everywhere(self, step: Step) -> Iterator[str]:
+        """Send commands to each server. Only the leader accepts them."""
         most = (MAX_COMMANDS[self.scenario.part] - self._commands) // max(1, len(self._live))
         for i in sorted(self._live):
-            yield from self._start(f"cfg.rafts[{i}].Start({{}})", min(count, most))
+            yield from self._start(f"cfg.rafts[{i}].Start({{}})", min(step.commands, most))
 
-    def trickle(self, target: int, count: int) -> Iterator[str]:
-        """Send twice `count` commands to one server, so close together that their messages overtake each other."""
-        for i in self._choose(target, self._live):
-            yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.01)", 2 * count)
+    def trickle(self, step: Step) -> Iterator[str]:
+        """Send twice as many commands to one server, so close together that their messages overtake each other."""
+        for i in self._choose(step, self._live):
+            yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.01)", 2 * step.commands)
 
     def _start(self, line: str, count: int) -> Iterator[str]:
         count = min(count, MAX_COMMANDS[self.scenario.part] - self._commands)
@@ -196,20 +257,20 @@ class ScenarioRun:
             else:
                 yield f"for x in range({first}, {first + count}):\n" + textwrap.indent(line.format("x"), "    ")
 
-    def crash(self, target: int, count: int = 0) -> Iterator[str]:
-        for i in self._choose(target, self._live):
+    def crash(self, step: Step) -> Iterator[str]:
+        for i in self._choose(step, self._live):
             self._crashed.add(i)
             self._disconnected.discard(i)
             yield f"cfg.crash1({i})"
 
-    def restart(self, target: int, count: int = 0) -> Iterator[str]:
-        for i in self._choose(target, self._crashed):
+    def restart(self, step: Step) -> Iterator[str]:
+        for i in self._choose(step, self._crashed):
             self._crashed.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
 
-    def bounce(self, target: int, count: int = 0) -> Iterator[str]:
+    def bounce(self, step: Step) -> Iterator[str]:
         """Crash and restart a server without a pause."""
-        for i in self._choose(target, self._live):
+        for i in self._choose(step, self._live):
             self._disconnected.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
 

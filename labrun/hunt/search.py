@@ -1,26 +1,33 @@
-"""Generate scenarios until one fails, then shrink it."""
+"""Generate scenarios until one fails, then shrink it.
+
+A hunt counts the situations that its scenarios bring about. Some of the next scenarios are variants of one that has
+shown a rare situation, so the hunt spends its time where it has seen least.
+"""
 
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
 
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import generate, smaller
+from labrun.hunt.generate import generate, smaller, vary
 from labrun.hunt.scenario import Scenario
+from labrun.hunt.situations import Situation
 from labrun.options import Amount
 from labrun.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
 SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round, five in the second
+VARIANT_SHARE = 0.3  # of the scenarios
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
 @dataclass
 class Found:
-    """A failure that a hunt has found."""
+    """A failure that a hunt has found, or a warning."""
 
     outcome: Outcome  # of the smallest scenario so far
     number: int  # of the scenario that failed, from 1 on; 0 if it failed in an earlier hunt
@@ -39,10 +46,14 @@ class Hunt:
     progress: Callable[[Hunt], None] = lambda hunt: None
     scenarios: int = 0  # so far
     found: Found | None = None
-    warnings: list[str] = field(default_factory=list)
+    warnings: dict[str, str] = field(default_factory=dict)  # the first one of each kind
+    warned: Found | None = None  # the first scenario that has passed with a warning
+    last: Outcome | None = None  # of the scenario that ran last
     search_time: float = 0.0  # seconds of real time without shrinking
     began: float = field(default_factory=time.monotonic)
     cpu_began: float = field(default_factory=time.process_time)
+    _seen: Counter[Situation] = field(default_factory=Counter, init=False)  # in how many scenarios
+    _examples: dict[Situation, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
 
     @property
     def seconds(self) -> float:
@@ -72,8 +83,8 @@ class Hunt:
         try:
             while self.left > 0 and not self.found:
                 self.try_next()
-            if self.found:
-                self._shrink(self.found)
+            if found := self.found or self.warned:
+                self._shrink(found)
         except KeyboardInterrupt:
             if not self.found:
                 raise
@@ -81,19 +92,32 @@ class Hunt:
 
     def try_scenario(self, scenario: Scenario, seed: int, number: int = 0) -> Found | None:
         """Run a scenario. `number` is 0 for one that failed in an earlier hunt."""
-        outcome = self._run(scenario, seed)
+        self.last = outcome = self._run(scenario, seed)
         if outcome.kind:
             self.found = Found(outcome, number, outcome, self.cpu)
+        elif outcome.warnings:
+            self.warned = self.warned or Found(outcome, number, outcome, self.cpu)
+            self.warnings = outcome.warnings | self.warnings
+        self._seen.update(outcome.situations)
+        for situation in outcome.situations:
+            known = self._examples.get(situation, outcome.scenario)
+            self._examples[situation] = min(outcome.scenario, known, key=lambda example: len(example.steps))
         return self.found
 
     def try_next(self) -> None:
         """Generate the next scenario, and run it."""
         number = self.scenarios + 1
         rng = Random(f"{self.seed}:{self.target.test}:story {number}")
-        self.try_scenario(generate(rng, self.target.part), rng.randrange(MAX_SEED), number)
+        self.try_scenario(self._draw(rng), rng.randrange(MAX_SEED), number)
         self.scenarios = number
         self.search_time = self.seconds
         self.progress(self)
+
+    def _draw(self, rng: Random) -> Scenario:
+        if not self._seen or rng.random() >= VARIANT_SHARE:
+            return generate(rng, self.target.part)
+        (situation,) = rng.choices(list(self._seen), [1 / count**2 for count in self._seen.values()])
+        return vary(rng, self._examples[situation])
 
     def _run(self, scenario: Scenario, seed: int) -> Outcome:
         with paused_garbage_collector():
@@ -106,7 +130,7 @@ class Hunt:
                 pass
 
     def _shrink_once(self, found: Found, seeds: int, tried: set[tuple[Scenario, int]]) -> bool:
-        """Replace the scenario by a smaller one that fails in the same way. Return False if there is none."""
+        """Replace the scenario by a smaller one that ends in the same way. Return False if there is none."""
         seed = found.outcome.seed
         for scenario in smaller(found.outcome.scenario):
             for candidate in ((scenario, seed + k) for k in range(seeds)):
@@ -118,7 +142,7 @@ class Hunt:
                 found.runs += 1
                 outcome = self._run(*candidate)
                 self.progress(self)
-                if outcome.kind == found.first.kind and _size(outcome) < _size(found.outcome):
+                if outcome.is_like(found.first) and _size(outcome) < _size(found.outcome):
                     found.outcome = outcome
                     return True
         return False

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
 import zlib
 from pathlib import Path
 from random import Random
@@ -13,27 +11,40 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, Lab
+from fork_server import run_module
 from labgrade.__main__ import main
 from labrun import solution
 from labrun.hunt import search
-from labrun.hunt.execute import Target, execute
+from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.generate import KINDS, generate, smaller
+from labrun.hunt.patterns import FOLLOWER, LEADER, PATTERNS, busy_service
 from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
 from labrun.hunt.search import Hunt
+from labrun.hunt.situations import Situation
 from labrun.options import Amount
 from labrun.settings import PARTS
 
 BROKEN = REPOSITORY / "tests/harness/staff/broken"
+CORRECT = [
+    REPOSITORY / "raft/raft.py",
+    *sorted(Path(__file__).parent.glob("styles/*.py")),
+    *sorted(Path(__file__).parent.glob("right/[!_]*.py")),
+]
 
 
 def target(part: str, file: Path = REPOSITORY / "raft/raft.py") -> Target:
     return Target(solution.find(str(file), REPOSITORY), part)
 
 
+def run_pytest(lab: Lab, *args: object, cwd: Path | None = None) -> pytest.RunResult:
+    """Run pytest outside the lab's folder, without the path of a test."""
+    done = run_module("pytest", *args, cwd=cwd or lab.pytester.path)
+    return pytest.RunResult(done.returncode, done.stdout.splitlines(), done.stderr.splitlines(), 0.0)
+
+
 def run_hunt(lab: Lab, *args: object) -> tuple[pytest.RunResult, dict[str, Any]]:
     """Run a hunt. Return the result and its record."""
-    command = [sys.executable, "-m", "pytest", *map(str, args), "--report", "out"]
-    result = lab.pytester.run(*command, timeout=100)
+    result = run_pytest(lab, *args, "--report", "out")
     (line, *_) = (lab.pytester.path / "out/records.jsonl").read_text().splitlines()
     return result, json.loads(line)
 
@@ -41,20 +52,16 @@ def run_hunt(lab: Lab, *args: object) -> tuple[pytest.RunResult, dict[str, Any]]
 # --- findings ---
 
 
+@pytest.mark.release
 def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     bug = BROKEN / "forgets_its_vote_in_a_crash.py"
     _, record = run_hunt(lab, "-m", "2C", "--hunt", "2000x", "--raft", bug, "--seed", 2)
     assert (record["outcome"], record["cause"]) == ("failed", "paper")
     empty = lab.pytester.mkdir("empty")
     (empty / "test_scenario.py").write_text(record["story"])
-    again = subprocess.run(
-        [sys.executable, "-m", "pytest", "test_scenario.py", "--raft", bug, "--report", "out"],
-        cwd=empty,
-        capture_output=True,
-        text=True,
-    )
+    again = run_pytest(lab, "test_scenario.py", "--raft", bug, "--report", "out", cwd=empty)
     pasted = json.loads((empty / "out/records.jsonl").read_text())
-    assert again.returncode == pytest.ExitCode.TESTS_FAILED
+    assert again.ret == pytest.ExitCode.TESTS_FAILED
     assert (pasted["cause"], pasted["message"]) == ("paper", record["message"])
 
 
@@ -66,7 +73,7 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     result.stdout.re_match_lines(
         [
             r"Hunt \(2A\): leader election \.\.\.",
-            r"  \d+ scenarios in \d+\.\d s, \d+ a second; \d+\.\d s of processor time",
+            r"  \d+ scenarios? in \d+\.\d s, \d+ a second; \d+\.\d s of processor time",
             r"--- FAIL: TestHunt2A \(\d+\.\d\ds\)",
             r"in scenario \d+, after \d+\.\d s of processor time; shrunk from \d+ steps to \d+ in \d+ runs",
             r".*save this as test_scenario.py, and run: pytest test_scenario.py --raft my.py",
@@ -84,14 +91,14 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
 
     raft.write_text(raft.read_text() + "\n")
     (lab.pytester.path / "out/results.json").unlink()
-    second = lab.pytester.run(sys.executable, "-m", "pytest", *common[:-1], "2")
+    second = run_pytest(lab, *common[:-1], "2")
     second.stdout.fnmatch_lines(["  the scenario that failed in the last hunt fails again", "  0 scenarios in *"])
 
     raft.write_text((REPOSITORY / "raft/raft.py").read_text())
-    command = (sys.executable, "-m", "pytest", "-m", "2A", "--hunt", "3x", "--raft", "my.py")
+    command = ("-m", "2A", "--hunt", "3x", "--raft", "my.py")
     for options in (("--schedule", "pct"), ("--race",)):
-        lab.pytester.run(*command, *options).stdout.no_fnmatch_line("*the last hunt*")
-    mended = lab.pytester.run(*command)
+        run_pytest(lab, *command, *options).stdout.no_fnmatch_line("*the last hunt*")
+    mended = run_pytest(lab, *command)
     mended.assert_outcomes(passed=1)
     mended.stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now", "  3 scenarios in *"])
 
@@ -101,27 +108,25 @@ def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> N
     stored = lab.pytester.path / f".pytest_cache/v/lab/hunt/2A-{zlib.crc32(str(raft).encode()):08x}"
     stored.parent.mkdir(parents=True)
     stored.write_text('{"servers": 3, "steps": [["cut", 0, 1, 1000]], "seed": 1}')
-    command = (sys.executable, "-m", "pytest", "-m", "2A", "--hunt", "1x", "--raft", "raft.py")
-    first = lab.pytester.run(*command, "--race")
+    command = ("-m", "2A", "--hunt", "1x", "--raft", "raft.py")
+    first = run_pytest(lab, *command, "--race")
     first.stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
-    lab.pytester.run(*command).stdout.no_fnmatch_line("*the last hunt*")
+    run_pytest(lab, *command).stdout.no_fnmatch_line("*the last hunt*")
 
 
 def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     lab.solution("def Make(*args):\n    raise ValueError\n", "broken.py")
     lab.variant("    pass\n")
-    command = (sys.executable, "-m", "pytest", "-m", "3A", "--hunt", "1x", "--raft")
-    lab.pytester.run(*command, "broken.py").assert_outcomes(failed=1)
-    other = lab.pytester.run(*command, "raft.py")
+    command = ("-m", "3A", "--hunt", "1x", "--raft")
+    run_pytest(lab, *command, "broken.py").assert_outcomes(failed=1)
+    other = run_pytest(lab, *command, "raft.py")
     other.assert_outcomes(passed=1)
     other.stdout.no_fnmatch_line("*the last hunt*")
-    lab.pytester.run(*command, "broken.py").stdout.fnmatch_lines(["*the last hunt fails again"])
+    run_pytest(lab, *command, "broken.py").stdout.fnmatch_lines(["*the last hunt fails again"])
 
 
 def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
-    result = lab.pytester.run(
-        sys.executable, "-m", "pytest", "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out"
-    )
+    result = run_pytest(lab, "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out")
     result.assert_outcomes(passed=2)
     lines = map(json.loads, (lab.pytester.path / "out/records.jsonl").read_text().splitlines())
     assert sorted((line["test"], line["trial"], line["seed"]) for line in lines) == [
@@ -130,17 +135,19 @@ def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     ]
 
 
+@pytest.mark.release
 def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)  # of this test
     fails_in_first_worker = "assert os.environ.get('PYTEST_XDIST_WORKER') != 'gw0'"
     lab.variant(f"    def GetState(self):\n        {fails_in_first_worker}\n        return super().GetState()\n")
-    command = [sys.executable, "-m", "pytest", "-m", "2A", "--raft", "raft.py", "--hunt"]
-    lab.pytester.run(*command, "4x", "-n", "2").assert_outcomes(passed=1, failed=1)
-    lab.pytester.run(*command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
+    command = ["-m", "2A", "--raft", "raft.py", "--hunt"]
+    run_pytest(lab, *command, "4x", "-n", "2").assert_outcomes(passed=1, failed=1)
+    run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
 
 
+@pytest.mark.release
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     lab.variant("    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
     _, record = run_hunt(lab, "-m", "2A", "--hunt", "100x", "--race", "--raft", "raft.py", "--seed", 1)
@@ -148,9 +155,41 @@ def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     assert ", race=0.02)" in record["story"]
     empty = lab.pytester.mkdir("empty")
     (empty / "test_scenario.py").write_text(record["story"])
-    again = lab.pytester.run(sys.executable, "-m", "pytest", "empty/test_scenario.py", "--raft", "raft.py")
+    again = run_pytest(lab, "empty/test_scenario.py", "--raft", "raft.py")
     again.assert_outcomes(failed=1)
     assert record["message"] in again.stdout.str()
+
+
+def test_hunt_passes_with_a_warning_and_writes_a_test_for_it(lab: Lab) -> None:
+    lab.variant(
+        "    def RequestVote(self, args, reply):\n        super().RequestVote(args, reply)\n        reply.Term = 0\n"
+    )
+    result, record = run_hunt(lab, "-m", "2A", "--hunt", "10x", "--raft", "raft.py", "--seed", 1)
+    result.assert_outcomes(passed=1)
+    (warning,) = record["warnings"]
+    assert warning.startswith("no term in replies: ")
+    (lab.pytester.path / "test_scenario.py").write_text(
+        "\n".join(record["lines"][record["lines"].index("import pytest") :])
+    )
+    run_pytest(lab, "test_scenario.py", "--raft", "raft.py").stdout.fnmatch_lines([f"  warning: {warning}"])
+
+
+TWO_THREADS_PUT = """
+    def InstallSnapshot(self, args, reply):
+        with self.mu:
+            is_new = args.Term >= self.currentTerm and args.LastIncludedIndex > self.commitIndex
+        super().InstallSnapshot(args, reply)
+        if is_new:
+            self.applyCh.put(ApplyMsg(SnapshotValid=True, Snapshot=args.Data, SnapshotIndex=args.LastIncludedIndex))
+"""
+
+
+def test_busy_service_shows_a_snapshot_that_overtakes_entries_on_applych(lab: Lab) -> None:
+    raft = target("2D", lab.variant(TWO_THREADS_PUT))
+    scenarios = (
+        Scenario("2D", 3, (Step("cast", pause=1000), Step("cast"), *busy_service(Random(k)))) for k in range(20)
+    )
+    assert any("apply out of order" in execute(raft, scenario, 1).message for scenario in scenarios)
 
 
 def test_hunt_reports_a_solution_that_cannot_be_loaded(lab: Lab) -> None:
@@ -177,7 +216,7 @@ def test_hunt_marker_rejects_invalid_arguments_and_options(lab: Lab) -> None:
 # --- grading ---
 
 
-@pytest.mark.timeout(400)
+@pytest.mark.release
 def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> None:
     right = (REPOSITORY / "tests/harness/staff/styles/ticker.py").read_text()
     votes_twice = right.replace("self.votedFor, reply.VoteGranted = args.CandidateId, True", "reply.VoteGranted = True")
@@ -214,9 +253,20 @@ def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize("part", PARTS)
 def test_correct_raft_passes_generated_scenarios(part: str) -> None:
-    hunt = Hunt(target(part), 1, Amount(scenarios=20))
+    hunt = Hunt(target(part), 1, Amount(scenarios=10))
     assert hunt.run() is None
-    assert hunt.scenarios == 20
+    assert (hunt.scenarios, hunt.warnings) == (10, {})
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("raft", CORRECT, ids=lambda path: path.stem)
+def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
+    part = {"joins_its_rounds": "2A", "group_commit": "2C"}.get(raft.stem, "2D")  # the last one that it implements
+    for seed, pattern in enumerate(pattern for pattern in PATTERNS if part in pattern.parts):
+        steps = [Step("wait", pause=1000), Step("cast"), *pattern.steps(Random(seed))]
+        possible = tuple(step if step.kind in KINDS[part] else Step("wait", pause=step.pause) for step in steps)
+        outcome = execute(target(part, raft), Scenario(part, pattern.servers[-1], possible), seed)
+        assert (outcome.message, outcome.warnings) == ("", {}), pattern.steps.__name__
 
 
 WAITS = """
@@ -257,8 +307,42 @@ def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
     kinds = {step.kind for scenario in drawn for step in scenario.steps}
     assert kinds == set(KINDS[part])
     assert ("crash" in kinds, "burst" in kinds) == (part in ("2C", "2D"), part != "2A")
-    assert {scenario.servers for scenario in drawn} == {3, 5, 7}
+    assert {scenario.servers for scenario in drawn} == {3, 4, 5, 7}
     assert max(len(scenario.steps) for scenario in drawn) <= 81
+
+
+def test_roles_stay_when_the_leader_changes() -> None:
+    steps = (Step("wait", pause=1000), Step("cast"), Step("cut", pause=2000), Step("join", roles=LEADER))
+    outcome = execute(target("2A"), Scenario("2A", 3, steps), 1)
+    assert outcome.lines[3] == outcome.lines[1].replace("disconnect", "connect")
+    assert outcome.scenario.steps == steps
+
+
+def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
+    hold = Step("hold_requests", pause=200, roles=LEADER, receivers=FOLLOWER)
+    steps = (Step("wait", pause=1000), Step("cast"), hold, Step("bounce", roles=FOLLOWER))
+    outcome = execute(target("2C"), Scenario("2C", 3, steps), 1)
+    assert outcome.lines[-3:-1] == ["cfg.delays.stop_holding()", "cfg.delays.release()"]
+    assert Situation("append", is_reply=False, age=0, at_leader=False, after_restart=True) in outcome.situations
+
+
+def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: pytest.MonkeyPatch) -> None:
+    common, rare = (Situation("vote", False, age, False) for age in (0, 2))
+    usual, unusual = (Scenario("2A", servers, ()) for servers in (3, 5))
+    varied: list[Scenario] = []
+    monkeypatch.setattr(search, "generate", lambda rng, part: usual)
+    monkeypatch.setattr(search, "vary", lambda rng, scenario: varied.append(scenario) or usual)
+    monkeypatch.setattr(
+        search,
+        "execute",
+        lambda target, scenario, seed: Outcome(
+            scenario, seed, False, situations=[common if scenario is usual else rare]
+        ),
+    )
+    hunt = Hunt(target("2A"), 1, Amount(scenarios=200))
+    hunt.try_scenario(unusual, 1)
+    hunt.run()
+    assert varied.count(unusual) > 10 * varied.count(usual)
 
 
 def test_commands_of_a_scenario_are_unique_and_limited() -> None:

@@ -1,0 +1,125 @@
+"""Tests of raft.delays, on a network whose servers only note what reaches them."""
+
+from __future__ import annotations
+
+import random
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import pytest
+
+import labrpc
+from raft import delays
+from raft.delays import Delays
+
+
+@dataclass
+class Message:
+    Text: str = ""
+
+
+class Raft:
+    def __init__(self) -> None:
+        self.received: list[str] = []
+
+    def RequestVote(self, args: Message, reply: Message) -> None:
+        self.received.append(args.Text)
+
+    def Append_entries(self, args: Message, reply: Message) -> None:
+        self.received.append(args.Text)
+
+
+class Cluster:
+    def __init__(self) -> None:
+        self.net = labrpc.MakeNetwork(random.Random(1))
+        names = [[(i, j) for j in range(3)] for i in range(3)]
+        self.ends = {name: self.net.MakeEnd(name) for row in names for name in row}
+        for name in self.ends:
+            self.net.Connect(name, name[1])
+            self.net.Enable(name, True)
+        self.rafts = [self.start(i) for i in range(3)]
+        self.delays = Delays(self.net, names, lambda line: None)
+        self.results: dict[str, bool] = {}
+
+    def start(self, i: int) -> Raft:
+        raft, server = Raft(), labrpc.MakeServer()
+        server.AddService(labrpc.MakeService(raft))
+        self.net.AddServer(i, server)
+        return raft
+
+    def call(self, i: int, j: int, text: str, method: str = "RequestVote") -> bool:
+        self.results[text] = self.ends[i, j].Call(f"Raft.{method}", Message(text), Message())
+        return self.results[text]
+
+    def call_until_held(self, *args: object) -> threading.Thread:
+        held = len(self.delays._held)
+        thread = threading.Thread(target=self.call, args=args, daemon=True)
+        thread.start()
+        while len(self.delays._held) == held:
+            thread.join(0.001)
+            assert thread.is_alive(), "the Call was not held"
+        return thread
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    cluster = Cluster()
+    yield cluster
+    cluster.net.Cleanup()
+    cluster.delays.close()
+
+
+def test_later_request_overtakes_a_held_one(cluster: Cluster) -> None:
+    cluster.delays.hold_requests([0], [1])
+    first = cluster.call_until_held(0, 1, "first")
+    cluster.delays.stop_holding()
+    cluster.call(0, 1, "second")
+    cluster.delays.release()
+    first.join()
+    assert cluster.rafts[1].received == ["second", "first"]
+    assert cluster.results == {"first": True, "second": True}
+
+
+def test_only_the_chosen_messages_are_held(cluster: Cluster) -> None:
+    cluster.delays.hold_requests([0], [1], "AppendEntries")
+    assert cluster.call(0, 1, "another method")
+    assert cluster.call(0, 2, "another receiver", "Append_entries")
+    assert cluster.call(1, 0, "another direction", "Append_entries")
+    cluster.call_until_held(0, 1, "another spelling", "Append_entries")
+
+
+def test_held_request_reaches_the_restarted_server(cluster: Cluster) -> None:
+    cluster.delays.hold_requests([0], [1])
+    thread = cluster.call_until_held(0, 1, "old")
+    restarted = cluster.start(1)
+    cluster.delays.release()
+    thread.join()
+    assert (cluster.rafts[1].received, restarted.received) == ([], ["old"])
+
+
+def test_held_replies_are_released_by_sender_or_lost(cluster: Cluster) -> None:
+    cluster.delays.hold_replies([1, 2], [0])
+    one, two = cluster.call_until_held(0, 1, "one"), cluster.call_until_held(0, 2, "two")
+    cluster.delays.release([1])
+    one.join()
+    cluster.delays.lose()
+    two.join()
+    assert cluster.results == {"one": True, "two": False}
+    assert cluster.rafts[2].received == ["two"]
+
+
+def test_message_that_is_never_released_is_lost(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(labrpc, "LONG_DELAY_MS", 1)
+    cluster.delays.hold_requests([0], [1])
+    assert not cluster.call(0, 1, "lost")
+    assert not cluster.rafts[1].received
+
+
+def test_only_slow_services_pause(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses: list[float] = []
+    monkeypatch.setattr(delays.time, "sleep", pauses.append)
+    cluster.delays.slow_services([1])
+    cluster.delays.pause_service(0)
+    cluster.delays.pause_service(1)
+    assert pauses == [delays.SLOW_SERVICE]
