@@ -16,8 +16,9 @@ from __future__ import annotations
 
 import ast
 import copy
+import functools
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 OPERATORS: dict[type[ast.cmpop], tuple[type[ast.cmpop], str]] = {
@@ -45,30 +46,33 @@ class Change:
     statement: str  # its first line. Equal statements of a function are numbered from the second one on: "return (2)"
     kind: str
     line: int  # of the first statement whose effect may differ, in the unchanged file
-    source: str  # of the changed file
+    unchanged: str  # the source of the file
+    write: Callable[[], str]
+
+    @property
+    def source(self) -> str:
+        """The source of the changed file."""
+        return self.write()
 
     @property
     def name(self) -> str:
-        return name_of(self.function, self.statement, self.kind)
-
-
-def name_of(function: str, statement: str, kind: str) -> str:
-    return f"{function} | {statement} | {kind}"
+        return f"{self.function} | {self.statement} | {self.kind}"
 
 
 def find_changes(source: str) -> list[Change]:
     """Return all changes of a file, in the order of its lines. Of changes with the same result, the first is kept."""
     tree = ast.parse(source)
-    changes: dict[str, Change] = {}
+    changes: dict[tuple[str, str], Change] = {}  # by the function's name and new source
     statements: Counter[tuple[str, str]] = Counter()
     for name, function in functions(tree):
         for statement in _statements(function):
             text = _numbered(statements, name, ast.unparse(statement).partition("\n")[0].removesuffix(":"))
             kinds: Counter[tuple[str, str]] = Counter()
             for kind, old, new in _edits(function, statement):
-                changed = _unparse_with(tree, old, new)
+                write = functools.partial(_unparse_with, tree, old, new)
                 line = old.lineno if isinstance(old, ast.stmt) else statement.lineno
-                changes.setdefault(changed, Change(name, text, _numbered(kinds, name, kind), line, changed))
+                change = Change(name, text, _numbered(kinds, name, kind), line, source, write)
+                changes.setdefault((name, _unparse_with(function, old, new)), change)
     return list(changes.values())
 
 
@@ -215,7 +219,7 @@ def _names(parent: ast.AST, use: type[ast.AST]) -> set[str]:
     return {node.id for node in names if use is ast.Name or isinstance(node.ctx, use)}
 
 
-def _unparse_with(tree: ast.Module, old: ast.AST, new: ast.AST | list[ast.stmt]) -> str:
+def _unparse_with(tree: ast.AST, old: ast.AST, new: ast.AST | list[ast.stmt]) -> str:
     """Return the source of a tree in which one node is replaced. The tree stays as it is."""
     for parent in ast.walk(tree):
         for field, value in ast.iter_fields(parent):

@@ -15,7 +15,11 @@ from .subject import Subject
 
 @dataclass
 class Measurement:
-    """The steps for the changes of one solution. A harmless change gets the first seed only, and its own hunt."""
+    """The steps for the changes of one solution.
+
+    A change that passes the lab's tests with the first seed gets only hunts with the other seeds. A harmless change gets
+    only the first seed, and a shorter hunt.
+    """
 
     subject: Subject
     results: Results
@@ -40,14 +44,19 @@ class Measurement:
     def _measure_with(self, name: str, seed: int, amount: Amount | None) -> None:
         mutant, extent = self.subject.mutants[name], f"{len(self.tests)} tests"
         tests = self.results.get(name, seed, "tests")
-        if tests is None or (tests.finding.step not in ("crash", "lab") and tests.extent != extent):
+        is_due = tests is None or (tests.finding.step not in ("crash", "lab") and tests.extent != extent)
+        if is_due and (seed == self.seeds[0] or not self._passes_tests(name, self.seeds[0])):
             self.results.add(name, seed, "tests", extent, run_tests(self.subject, mutant, self._baseline(seed), seed))
-        if amount is None or self.results.findings(name, [seed])[0].step != "none":
+        if amount is None or not self._passes_tests(name, seed):
             return
         hunt = self.results.get(name, seed, "hunt")
         if hunt is None or hunt.extent != amount.word:
             finding = run_hunt(self.subject, mutant, self._baseline(self.seeds[0]), seed, amount)
             self.results.add(name, seed, "hunt", amount.word, finding)
+
+    def _passes_tests(self, name: str, seed: int) -> bool:
+        tests = self.results.get(name, seed, "tests")
+        return tests is None or tests.finding.step == "none"
 
     def _baseline(self, seed: int) -> list[Baseline]:
         if not self._baselines:

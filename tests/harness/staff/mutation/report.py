@@ -55,13 +55,25 @@ def problems(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
 
 
 def misplaced_causes(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
-    """Yield the first likely cause of each failure if it names lines, but none in the changed function."""
+    """Yield the first likely cause of each failure if it names lines, but none near the change.
+
+    A line is near the change if it is in the changed function, or in one that calls this function.
+    """
     for name in names:
         mutant = measurement.subject.mutants[name]
         for finding in measurement.results.findings(name, measurement.seeds)[:1]:
             named = functions_in(finding.causes[0], mutant) if finding.causes else set()
-            if named and mutant.change.function.partition(".")[0] not in named:
+            if named and not named & functions_near(mutant):
                 yield f"{name}\n    {finding.test} points to {', '.join(sorted(named))}: {finding.causes[0]}"
+
+
+def functions_near(mutant: Mutant) -> set[str]:
+    changed = mutant.change.function.partition(".")[0]
+    return {changed} | {
+        name.partition(".")[0]
+        for name, function in functions(ast.parse(mutant.change.source))
+        if any(changed in (getattr(node, "attr", None), getattr(node, "id", None)) for node in ast.walk(function))
+    }
 
 
 def functions_in(cause: str, mutant: Mutant) -> set[str]:

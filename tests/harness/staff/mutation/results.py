@@ -6,7 +6,7 @@ import zlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Literal, get_args
 
 import msgspec
 
@@ -21,7 +21,7 @@ class Result:
     """A line of the file. It replaces earlier lines with the same name, seed and stage."""
 
     name: str
-    digest: int  # of the changed source: a result for another version of the solution does not count
+    digest: int  # of the unchanged file: a result for another version of the solution does not count
     seed: int
     stage: Stage
     extent: str  # the number of tests, or the amount of the hunt
@@ -33,7 +33,7 @@ class Results:
 
     def __init__(self, file: Path, mutants: dict[str, Mutant]) -> None:
         self._file = file
-        self._digests = {name: zlib.crc32(mutant.change.source.encode()) for name, mutant in mutants.items()}
+        self._digests = {name: zlib.crc32(mutant.change.unchanged.encode()) for name, mutant in mutants.items()}
         stored = msgspec.json.Decoder(Result).decode_lines(file.read_bytes()) if file.exists() else []
         self._results = {(r.name, r.seed, r.stage): r for r in stored if self._digests.get(r.name) == r.digest}
 
@@ -55,9 +55,8 @@ class Results:
         """Return the finding for each seed that was measured, the best first."""
         found = []
         for seed in seeds:
-            if tests := self.get(name, seed, "tests"):
-                hunt = self.get(name, seed, "hunt")
-                found.append(hunt.finding if hunt and tests.finding.step == "none" else tests.finding)
+            stages = [result.finding for stage in get_args(Stage) if (result := self.get(name, seed, stage))]
+            found += sorted(stages, key=lambda finding: STEPS.index(finding.step))[:1]
         return sorted(found, key=lambda finding: STEPS.index(finding.step))
 
     def step(self, name: str, seeds: Sequence[int]) -> Step | None:

@@ -148,6 +148,7 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
     warned = [
         *trial.rules.warnings,
         *trial.rules.monitor.hints,
+        *([trial.busy_loop.message] if trial.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
     ]
@@ -166,7 +167,7 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Finding:
             hunt.try_next()
         cpu[part] += time.process_time() - began
         scenarios += 1
-        if message := hunt.found.outcome.message if hunt.found else next(iter(hunt.warnings), ""):
+        if message := hunt.found.outcome.message if hunt.found else next(iter(hunt.warnings.values()), ""):
             return Finding("hunt", hunt.target.test, message, scenarios=scenarios)
     return Finding("none", scenarios=scenarios)
 

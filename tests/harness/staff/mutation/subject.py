@@ -59,7 +59,9 @@ class Subject:
         """The solution's own files, with their contents."""
         root = self.solution.root
         clerk = [root / "client.py"] if self.is_service and self.solution.file.name == "server.py" else []
-        files = [file for file in (*self.solution.likely_files(), *clerk) if file.is_relative_to(root)]
+        files = [
+            file for file in (*self.solution.likely_files(), *clerk) if file.is_relative_to(root) and file.exists()
+        ]
         return {file: file.read_text() for file in files}
 
     @cached_property

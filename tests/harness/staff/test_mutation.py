@@ -1,0 +1,207 @@
+"""Tests of the mutation tool, and of the lab by means of it: changes in the reference solutions that it must catch."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from conftest import REPOSITORY
+from fork_server import run_module
+from labrun.hunt import patterns
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.scenario import Scenario, Step
+from mutation import report
+from mutation.changes import add_probes, find_changes
+from mutation.judgements import FOLDER, Judgement, read_judgements
+from mutation.measurement import Measurement
+from mutation.results import Results
+from mutation.steps import Finding
+from mutation.subject import Subject
+
+SOLUTIONS = {
+    "raft": "raft/raft.py",
+    "kvraft": "kvraft",
+    "pool": "tests/harness/staff/styles/pool.py",
+    "ticker": "tests/harness/staff/styles/ticker.py",
+}
+
+
+@functools.cache
+def subject(name: str) -> Subject:
+    return Subject.find(str(REPOSITORY / SOLUTIONS[name]), is_service=name == "kvraft")
+
+
+# --- changes ---
+
+HANDLER = """
+class Server:
+    def __init__(self):
+        self.term = 0
+
+    def Vote(self, args, reply):
+        '''Not a statement.'''
+        with self.mu:
+            last = self.last() + 1
+            if args.Term > self.term and self.free:
+                self.reset()
+                self.votes += 1
+"""
+
+
+def test_changes_of_a_handler() -> None:
+    assert [change.name for change in find_changes(HANDLER)] == [
+        "Vote | last = self.last() + 1 | without + 1",
+        "Vote | if args.Term > self.term and self.free | never",
+        "Vote | if args.Term > self.term and self.free | always",
+        "Vote | if args.Term > self.term and self.free | without args.Term > self.term",
+        "Vote | if args.Term > self.term and self.free | without self.free",
+        "Vote | if args.Term > self.term and self.free | args.Term > self.term: >=",
+        "Vote | self.reset() | delete",
+        "Vote | self.reset() | early",
+        "Vote | self.votes += 1 | delete",
+        "Vote | self.votes += 1 | twice",
+    ]
+
+
+def test_early_statement_is_added_inside_the_lock() -> None:
+    (change,) = (change for change in find_changes(HANDLER) if change.kind == "early")
+    assert "with self.mu: self.reset() last = " in " ".join(change.source.split())
+    assert change.source.count("self.reset()") == 2
+    assert change.line == 9  # the statement before which it runs, and not the one that was copied
+
+
+def test_equal_statements_get_different_names() -> None:
+    names = [change.name for change in find_changes("def f(a):\n    a.x()\n    a.y()\n    a.x()\n")]
+    assert names == ["f | a.x() | delete", "f | a.y() | delete", "f | a.x() (2) | delete"]
+
+
+def test_probes_report_the_lines_that_run() -> None:
+    lines: set[int] = set()
+    source = "def f(a):\n    if a == 1:\n        return 1\n    elif a == 2:\n        return 2\n    return 3\n"
+    exec(add_probes(source, "probe") + "\nf(2)", {"probe": lines.add})
+    assert lines == {2, 4, 5}
+
+
+def test_solution_may_have_several_files() -> None:
+    service = subject("kvraft")
+    assert {name.partition(".")[0] for name in service.mutants} == {"server", "client"}
+    mutant = service.mutants["client.Get | self.number += 1 | delete"]
+    with service.copy({mutant.file: mutant.change.source}) as copy:
+        assert (copy.service.root / "client.py").read_text() == mutant.change.source
+        assert (copy.service.root / "common.py").exists()
+
+
+# --- results and reports ---
+
+
+@pytest.fixture
+def measurement(tmp_path: Path) -> Measurement:
+    (tmp_path / "server.py").write_text(HANDLER)
+    small = Subject.find(str(tmp_path / "server.py"), is_service=True)
+    return Measurement(small, Results(tmp_path / "results.jsonl", small.mutants), {}, [], [1, 2, 3], None, None)
+
+
+@pytest.mark.parametrize(
+    ("steps", "step"), [("lab lab", "lab"), ("lab none paper", "paper"), ("lab none none", "none"), ("none", "none")]
+)
+def test_two_of_three_seeds_must_catch_a_change(measurement: Measurement, steps: str, step: str) -> None:
+    name = next(iter(measurement.subject.mutants))
+    for seed, found in enumerate(steps.split(), 1):
+        measurement.results.add(name, seed, "tests", "", Finding(found))
+    assert measurement.results.step(name, measurement.seeds) == step
+
+
+def test_results_are_kept_until_the_solution_changes(measurement: Measurement, tmp_path: Path) -> None:
+    name = next(iter(measurement.subject.mutants))
+    measurement.results.add(name, 1, "tests", "", Finding("lab"))
+    assert Results(tmp_path / "results.jsonl", measurement.subject.mutants).step(name, [1]) == "lab"
+    (tmp_path / "server.py").write_text(HANDLER.replace("self.free", "self.idle"))
+    edited = Subject.find(str(tmp_path / "server.py"), is_service=True)
+    assert Results(tmp_path / "results.jsonl", edited.mutants).step(name, [1]) is None
+
+
+def test_report_names_outdated_and_missing_judgements(measurement: Measurement) -> None:
+    unlisted, alarm, caught, harmless = names = list(measurement.subject.mutants)[:4]
+    for name, step in zip(names, ["none", "paper", "lab", "none"], strict=True):
+        measurement.results.add(name, 1, "tests", "", Finding(step, "TestX", "why"))
+    measurement.judgements |= dict.fromkeys([alarm, harmless, "gone"], Judgement(True, ""))
+    measurement.judgements[caught] = Judgement(False, "")
+    assert list(report.problems(measurement, names)) == [
+        "listed, but no longer exists: gone",
+        f"passes, and is not listed: {unlisted}",
+        f"listed as harmless, but TestX reports it: {alarm}\n    why",
+        f"listed as missed, but caught: {caught}",
+    ]
+    assert report.table(measurement, names)[-1].endswith("| 4 | 0 | 1 | 1 | 0 | 0 | 1 | 1 |")
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("file", sorted(FOLDER.glob("*.toml")), ids=lambda file: file.stem)
+def test_every_listed_change_exists(file: Path) -> None:
+    assert read_judgements(file.stem).keys() <= subject(file.stem).mutants.keys()
+
+
+# --- the command ---
+
+
+def measure(folder: Path, *args: object) -> tuple[int, str]:
+    result = run_module("tests.harness.staff.mutation", "--results", folder, *args, cwd=REPOSITORY)
+    return result.returncode, result.stdout + result.stderr
+
+
+def test_solution_must_pass_without_a_change(tmp_path: Path) -> None:
+    (tmp_path / "broken.py").write_text("def Make(*args):\n    print()\n    raise ValueError('no Raft')\n")
+    status, output = measure(tmp_path, "--raft", tmp_path / "broken.py", "--tests", "Initial")
+    assert (status, output) == (
+        1,
+        "the unchanged solution does not pass TestInitialElection2A with seed 1: ValueError: no Raft\n",
+    )
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("solution", "tests"), [("--raft=raft/raft.py", "^(?!.*Churn)"), ("--service=kvraft", "One(Key|Partition)|RPC")]
+)
+def test_sample_of_changes_is_caught_or_listed(tmp_path: Path, solution: str, tests: str) -> None:
+    status, output = measure(tmp_path, solution, "--sample=6", "--tests", tests, "--hunt=400x", "--harmless-hunt=20x")
+    assert status == 0, output
+    assert " | 6 | " in output.splitlines()[-1]
+
+
+# --- mistakes that only a pattern of a hunt shows ---
+
+NEEDED = [
+    ("late_votes", 3, "askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term", "1 of 3 votes"),
+    ("rival_candidates", 3, "RequestVote | self.persist()", "delete", "RequestVote, rule 2"),
+    ("rival_candidates", 3, "startElection | self.persist()", "delete", "was a candidate and voted"),
+    ("silent_winner", 3, "RequestVote | self.resetElectionTimer()", "delete", "needless election"),
+    ("next_leader", 3, "InstallSnapshot | self.stepDown()", "early", "needless election"),
+    ("outdated_leader", 3, "AppendEntries | self.resetElectionTimer()", "early", "postponed election"),
+    ("outdated_candidates", 5, "RequestVote | self.resetElectionTimer()", "early", "postponed election"),
+    ("server_far_behind", 3, "askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
+    ("lagging_follower", 3, "InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
+    ("lagging_follower", 3, "snapshotSender.send | if not (arrived", "without arrived", "failed to reach agreement"),
+    ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "failed to reach agreement"),
+    ("busy_service", 3, "Snapshot | self.persist(snapshot)", "early", "apply out of order"),
+    ("conflicting_log", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
+    ("two_lost_leaders", 3, "backUp | if index > ", "always", "failed to reach agreement"),
+    ("minority", 5, "AppendEntries | self.commitIndex = ", "without args.LeaderCommit", "2 of 5 servers"),
+    ("returning_leader", 5, "becomeLeaderIfElected | self.matchIndex = ", "delete", "sent LeaderCommit"),
+]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(("pattern", "servers", "place", "kind", "words"), NEEDED)
+def test_pattern_shows_a_mistake(pattern: str, servers: int, place: str, kind: str, words: str) -> None:
+    raft = subject("raft")
+    (mutant,) = (m for name, m in raft.mutants.items() if name.startswith(place) and m.change.kind == kind)
+    with raft.copy({mutant.file: mutant.change.source}) as copy:
+        for seed in range(60):
+            steps = (Step("wait", pause=1000), Step("cast"), *getattr(patterns, pattern)(Random(seed)))
+            outcome = execute(Target(copy.raft, "2D"), Scenario("2D", servers, steps), seed)
+            if any(words in text for text in (outcome.message, *outcome.warnings.values())):
+                return
+    pytest.fail("60 runs of the pattern have not shown the mistake")
