@@ -49,25 +49,50 @@ class BusyLoop(NamedTuple):
         )
 
 
-def loop_around(places: Iterable[Place]) -> BusyLoop | None:
-    """The `while` loop that a thread runs, from the places of its frames in the solution, innermost first.
+class _Loop(NamedTuple):
+    start: BusyLoop
+    last_line: int
+    may_sleep: bool
 
-    Of nested loops it is the outermost one, which repeats the others.
+
+def loop_around(places: Iterable[Place]) -> BusyLoop | None:
+    """The `while` loop in which a thread spins, from the places of its frames in the solution, innermost first.
+
+    Of nested loops it is the outermost one without a sleep, or else the outermost one that may skip its sleep.
     """
-    loops = [loop for file, line in places for loop, last_line in _loops_in(file) if loop.line <= line <= last_line]
-    return min((loop for loop in loops if loop.function == loops[-1].function), default=None)
+    loops = [loop for file, line in places for loop in _loops_in(file) if loop.start.line <= line <= loop.last_line]
+    return min(reversed(loops), key=lambda loop: loop.may_sleep).start if loops else None
 
 
 @functools.cache
-def _loops_in(file: str) -> list[tuple[BusyLoop, int]]:
-    """The `while` loops in the functions of a file, each with its last line."""
+def _loops_in(file: str) -> list[_Loop]:
+    """The `while` loops in the functions of a file, inner ones first, except those that sleep in every round."""
     try:
         tree = ast.parse(Path(file).read_bytes())
     except (OSError, SyntaxError, ValueError, RecursionError):
         return []
     functions = (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef))  # outer ones first
     names = {node: f.name for f in functions for node in ast.walk(f) if isinstance(node, ast.While)}
-    return [(BusyLoop(Path(file).name, node.lineno, name), node.end_lineno or 0) for node, name in names.items()]
+    return [
+        _Loop(BusyLoop(Path(file).name, node.lineno, name), node.end_lineno or 0, any(map(_is_sleep, ast.walk(node))))
+        for node, name in sorted(names.items(), key=lambda item: -item[0].lineno)
+        if not _always_sleeps(node)
+    ]
+
+
+def _is_sleep(node: ast.AST) -> bool:
+    """Whether a node is a statement such as `time.sleep(0.01)`."""
+    call = node.value if isinstance(node, ast.Expr) else None
+    return isinstance(call, ast.Call) and re.fullmatch(r"(time\.)?sleep\((?!0\)).*\)", ast.unparse(call)) is not None
+
+
+def _always_sleeps(loop: ast.While) -> bool:
+    for statement in loop.body:
+        if _is_sleep(statement):
+            return True
+        if any(isinstance(node, ast.Continue) for node in ast.walk(statement)):
+            break
+    return False
 
 
 @dataclass
@@ -103,8 +128,6 @@ class BusyLoopSampler:
             now, used = time.monotonic(), time.process_time()
             if used - used_before >= MIN_SHARE * (now - before):
                 self.sample(sys._current_frames())
-            else:
-                self._streaks.clear()
 
     def sample(self, frames: dict[int, FrameType]) -> None:
         """Count one sample of the innermost frames of all threads."""

@@ -64,6 +64,21 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
     assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
 
 
+@pytest.mark.parametrize(
+    ("body", "line"),
+    [
+        ("while a:\n  time.sleep(1)\n  work()", None),
+        ("while a:\n  if b: continue\n  work()\n  time.sleep(1)", 2),
+        ("while a:\n  while b:\n   work()\n  time.sleep(1)", 3),
+        ("while a:\n  while b:\n   work()\n  if c: time.sleep(1)", 3),
+        ("while a:\n  while b:\n   work()", 2),
+    ],
+)
+def test_loop_that_sleeps_in_every_round_is_not_blamed(tmp_path: Path, body: str, line: int | None) -> None:
+    (tmp_path / "mine.py").write_text(f"def run():\n {body}\n")
+    assert loop_around([(str(tmp_path / "mine.py"), 4)]) == (line and BusyLoop("mine.py", line, "run"))
+
+
 def test_lines_outside_of_loops_have_no_loop(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(PROGRAM.format("pass"))
     assert loop_around([(str(tmp_path / "mine.py"), 4), (str(tmp_path / "missing.py"), 5)]) is None
