@@ -98,8 +98,9 @@ def enter(target: str, arguments: list[str], **rights: Any) -> None:
 
 def fork_from(target: str, arguments: list[str], **rights: Any) -> None:
     """Run `target`, which forks processes. It gets a Forked, with which it confines them and removes their files."""
-    if "copy" in rights and len(set(rights["copy"])) > 1:  # in bubblewrap, the submission's folder is still empty
-        _enter_copy(*rights["copy"])
+    original, submission = rights.get("copy", ("", ""))
+    if original != submission:  # in bubblewrap, the submission's folder is still empty
+        _enter_copy(original, submission)
     sys.exit(_function(target, arguments)(Forked(rights)))
 
 
