@@ -95,3 +95,4 @@ def test_summary_without_fields_cannot_be_compared() -> None:
 def test_service_works_with_a_raft_without_kill(lab: Lab, options: list[str]) -> None:
     result = lab.run("-m", "3B", "-k", "SnapshotRPC", "--sim", "--seed", 1, "--paper", "--raft", WITHOUT_KILL, *options)
     result.assert_outcomes(passed=1, warnings=0)
+    result.stdout.no_fnmatch_line("*not checked: logs*")  # the rules have recognised the commands of Start

@@ -250,6 +250,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
         "facts": header["facts"],
         "repeat": records[1].repeat,
         "races": [],
+        "interrupted": False,
     }
     assert "claims to be leader" in header["message"]
     assert header["facts"].startswith(header["message"])
