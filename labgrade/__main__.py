@@ -28,6 +28,7 @@ from labgrade.kept_roster import load_roster
 from labgrade.policy import Grading, GradingError, Paper
 from labgrade.progress import run, status
 from labgrade.repeat import repeat
+from labgrade.resubmissions import examine_again
 from labgrade.sandbox import Kind
 from labgrade.scratch import stopping_on_signals
 from labgrade.students import find, match
@@ -238,7 +239,7 @@ def _regrade(options: argparse.Namespace) -> None:
     roster = load_roster(out)
     stored = {s.name: s for s in (class_grading.find_stored(out, name, roster) for name in options.names)}
     with disk_errors(out):
-        submissions = [class_grading.examine_again(s, options.file) for s in stored.values()]
+        submissions = [examine_again(s, options.file) for s in stored.values()]
     class_grading.grade_class(Batch(submissions, read_grading(out)[0], out, anew=True), roster, _runner(options))
 
 
@@ -279,7 +280,7 @@ def _return(options: argparse.Namespace) -> None:
     roster = load_roster(out, options.roster, options.groups)
     known = [s for s in read_submissions(out).values() if not s.removed]
     marked = apply_options(known, out, roster, NamedInOptions(late=options.late, on_time=options.on_time))
-    class_grading.return_class(out, roster, [s for s in marked if s not in known])
+    class_grading.return_class(out, roster, [s for s in marked if s not in known], is_current=bool(options.roster))
 
 
 def _handout(options: argparse.Namespace) -> None:

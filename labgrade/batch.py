@@ -65,6 +65,7 @@ class Batch:
         self.submissions = submissions
         self.grading = grading
         self.out = out
+        self.anew = anew
         self.tests: list[str] = []  # in pytest's order
         self.graded: list[Graded] = []  # one for each of `submissions`, in their order
         self.others: list[Graded] = []  # other submissions that have results in `out`

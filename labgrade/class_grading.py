@@ -7,15 +7,16 @@ and by writing every page and upload. So these files never disagree with each ot
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
 from labgrade.batch import Batch
 from labgrade.class_folder import with_facts
-from labgrade.export_names import group_files, shown, shown_path
+from labgrade.export_names import shown, shown_path
 from labgrade.grade_texts import closing_table
+from labgrade.graded import Graded
 from labgrade.grades import read_grades
 from labgrade.grades_folder import (
     GradesFolder,
@@ -34,7 +35,7 @@ from labgrade.safe_copy import listed
 from labgrade.score_column import ScoreColumn
 from labgrade.student_lookup import Lookup
 from labgrade.students import find, match
-from labgrade.submissions import Submission, examine
+from labgrade.submissions import Submission
 
 
 def grade_class(batch: Batch, roster: Roster | None, run: Callable[[Batch], None], notes: Sequence[str] = ()) -> None:
@@ -44,7 +45,10 @@ def grade_class(batch: Batch, roster: Roster | None, run: Callable[[Batch], None
     before = read_submissions(batch.out)
     with closing(batch):
         batch.prepare()
-        is_new_list = roster is not None and keep_roster(batch.out, roster)
+        if roster and keep_roster(batch.out, roster):
+            _trust_class_list(batch)
+        elif roster and before:
+            _mark_newer_than_list(batch, before, roster)
         counts = batch.counts()
         early = match([graded.submission for graded in batch.everybody], roster).questions
         lines = [*notes, *_notes_on(roster, batch), *batch.news, *(early if counts.done < counts.total else ())]
@@ -55,16 +59,19 @@ def grade_class(batch: Batch, roster: Roster | None, run: Callable[[Batch], None
             print(f"stopped. The same `grade` command goes on with what is left in {batch.out}", file=sys.stderr)
             raise
         results = _publish(batch, roster)
-        questions = _ask_about_gone_files(batch, results)
-        if before and not is_new_list:
-            questions += _ask_for_newer_list(results, before)
-        table = closing_table(list(results.grades.values()), batch.grading, batch.tests)
-        print(*table, *return_grades(batch.out, results, questions), sep="\n")
+        shown_rows = {graded.name for graded in (batch.graded if batch.anew else batch.everybody)}
+        table = closing_table([g for g in results.grades.values() if g.name in shown_rows], batch.grading, batch.tests)
+        print(*table, *return_grades(batch.out, results), sep="\n")
     print(f"in {shown_path(batch.out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
-def return_class(out: Path, roster: Roster | None, changed: Sequence[Submission] = ()) -> None:
-    """Write the results again without running a trial. `changed` are submissions with new decisions."""
+def return_class(
+    out: Path, roster: Roster | None, changed: Sequence[Submission] = (), is_current: bool = False
+) -> None:
+    """Write the results again without running a trial. Raises GradingError.
+
+    `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
+    """
     if is_of_first_release(out):
         grades, grading = read_grades(out)
         submissions = {name: Submission(Path(g.path), name) for name, g in grades.items()}
@@ -80,6 +87,8 @@ def return_class(out: Path, roster: Roster | None, changed: Sequence[Submission]
                 store_submission(out, s)
         with closing(Batch([], grading, out)) as batch:
             batch.read_results(tests)
+            if is_current:
+                _trust_class_list(batch)
             print(*_notes_on(roster, batch), *return_grades(out, _publish(batch, roster)), sep="\n")
     if roster:
         keep_roster(out, roster)
@@ -122,27 +131,6 @@ def assign(out: Path, name: str, student: str) -> None:
     return_class(out, roster, [replace(s, assigned=student)])
 
 
-def examine_again(stored: Submission, file: str | None) -> Submission:
-    """Examine the files of a stored submission as they are now. Raises GradingError.
-
-    `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
-    """
-    files, rejected = stored.files_on_disk(), set(stored.rejected)
-    if file:
-        chosen = files and replace(stored, files=tuple(files)).attempt.rivals_of(file)
-        if not chosen and Path(file).exists():
-            files = group_files([Path(file).absolute()])[0][1]
-            chosen = replace(stored, files=tuple(files)).attempt.rivals_of(file)
-        elif not chosen:
-            raise GradingError(f"--file {shown(file)}: there is no such file, and {stored.name} has no such Raft")
-        if chosen:
-            rejected = (rejected | chosen[1]) - {chosen[0]}
-    if not files:
-        raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
-    s = examine(stored.name, files, tuple(sorted(rejected)))
-    return replace(s, late=stored.late, decided=stored.decided, assigned=stored.assigned)
-
-
 def _notes_on(roster: Roster | None, batch: Batch) -> list[str]:
     return [*roster.notes, *roster.unknown_columns(batch.grading.assignment)] if roster else []
 
@@ -154,10 +142,7 @@ def _publish(batch: Batch, roster: Roster | None) -> ClassResults:
         s = with_facts(graded.submission, matches)
         if s.late != graded.submission.late:
             print(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
-        if s != graded.submission:
-            graded.submission = s
-            with disk_errors(batch.out):
-                store_submission(batch.out, s)
+        _update(batch, graded, s)
     maximums = {}
     if roster:
         column = ScoreColumn(roster, batch.grading.assignment)
@@ -168,22 +153,22 @@ def _publish(batch: Batch, roster: Roster | None) -> ClassResults:
     return ClassResults(batch.grading, submissions, grades, roster, matches)
 
 
-def _ask_about_gone_files(batch: Batch, results: ClassResults) -> list[str]:
-    gone = [x.name for x in batch.others if x.name in results.grades and not x.submission.files_on_disk()]
-    if not gone:
-        return []
-    return [f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"]
+def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster: Roster) -> None:
+    """Mark the changed submissions. Mark new ones, too, if the list is Moodle's: its "No submission" is never late."""
+    for graded in batch.graded:
+        s = graded.submission
+        is_changed = s.name in before and not s.has_same_files(before[s.name])
+        if is_changed or (s.name not in before and roster.platform == "moodle"):
+            _update(batch, graded, replace(s, is_newer_than_list=True))
 
 
-def _ask_for_newer_list(results: ClassResults, before: dict[str, Submission]) -> list[str]:
-    """A class list that tells who was late knows nothing of submissions that came after it."""
-    came = [
-        name
-        for name, s in results.submissions.items()
-        if (name not in before or not s.has_same_files(before[name]))
-        and not s.decided
-        and any(student.late is not None for student in results.matches.students.get(name, ()))
-    ]
-    if not came or not results.grading.late_penalty:
-        return []
-    return [f"{listed(came)} came after the class list, which tells who was late: pass a newer one to `return`"]
+def _trust_class_list(batch: Batch) -> None:
+    for graded in batch.everybody:
+        _update(batch, graded, replace(graded.submission, is_newer_than_list=False))
+
+
+def _update(batch: Batch, graded: Graded, s: Submission) -> None:
+    if s != graded.submission:
+        graded.submission = s
+        with disk_errors(batch.out):
+            store_submission(batch.out, s)

@@ -16,7 +16,6 @@ import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from labgrade.export_names import parse_name
 from labgrade.grades_folder import FEEDBACK, FEEDBACK_ZIP, own_file
 from labgrade.roster import Student
 from labgrade.roster_columns import letters
@@ -45,9 +44,8 @@ def _names_in_zip(s: Submission, students: Sequence[Student]) -> list[str]:
     if s.platform == "moodle" and s.id:
         name = " ".join(re.findall(r"[^\W_]+", s.student)) or "Participant"
         return [f"{name}_{s.id}_assignfeedback_file_feedback.html"]
-    if s.platform != "canvas":
+    if not (upload := s.upload):
         return []
-    upload = parse_name(s.path.name).upload
     if not s.id.isdigit():
         return [f"{s.id}_{upload}_feedback.html"]
     # Canvas exports a group's file once, but it is in the submission of each member

@@ -2,8 +2,8 @@
 
 `grading.json` has the settings that must not change (Grading.fixed_settings), the tests and the policy.
 `NAME/submission.json` describes the submission with that name. When a grading goes on, each submission keeps its
-results, even if the command does not name it. If a submission or its packages have changed, its results move to
-`NAME/earlier-K`, and it is graded again.
+results, even if the command does not name it. If a submission, its packages or the course's own tests have changed, its
+results move to `NAME/earlier-K`, and it is graded again.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import json
 import os
 import random
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,7 @@ import msgspec
 
 from labgrade.export_names import parse_name, shown_path
 from labgrade.graded import Graded
-from labgrade.outdated_results import changed_packages, why_outdated
+from labgrade.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
 from labgrade.policy import FORMER_TIMEOUTS, Grading, GradingError
 from labgrade.safe_copy import Refused
 from labgrade.sandbox import SandboxError
@@ -173,10 +173,12 @@ class GradesFolder:
         requested = {"tests": list(tests), "policy": asdict(grading), "former_confirm": confirm}
         replace_file(file, json.dumps(grading.fixed_settings() | requested, indent=1).encode())
         not_graded_now = read_submissions(self.out)
+        own_tests = describe_own_tests(grading.tests)
+        submissions = [replace(s, own_tests=own_tests) for s in submissions]
         graded = [self._begin_one(s, not_graded_now.pop(s.name, None), confirm) for s in submissions]
         others = [read_results(self.out, s, confirm) for s in not_graded_now.values() if not s.removed]
         for other in others:
-            other.outdated = why_outdated(other)
+            other.outdated = why_outdated(other) or changed_own_tests(other.submission.own_tests, own_tests)
         return graded, others
 
     def close(self) -> None:
@@ -229,10 +231,11 @@ class GradesFolder:
         """Why the results that the folder has of a submission do not count; "" if they do."""
         s = graded.submission
         if before is None or not s.has_same_files(before):
-            where = f" ({before.path}, now {s.path})" if before and before.path != s.path else ""
+            where = f" (now {shown_path(s.path)})" if before and before.path != s.path else ""
             kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if s.decided else ""
             return f"{s.name} has changed{where}{kept}"
-        if change := changed_packages(graded, before.packages, s.packages):
+        change = changed_packages(graded, before.packages, s.packages)
+        if change := change or changed_own_tests(before.own_tests, s.own_tests):
             return f"{s.name} is graded again, because {change}"
         return f"{s.name} is graded again" if self._anew else ""
 

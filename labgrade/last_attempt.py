@@ -16,7 +16,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labgrade.export_names import own_name, parse_name, shown
+from labgrade.export_names import own_name, parse_name, shown, shown_path
 from labgrade.find_raft import LAB, Source
 from labgrade.safe_copy import Copy, Refused, is_folder, is_ignored, listed, open_file, without_python_suffix
 from labgrade.scratch import scratch_folder
@@ -131,7 +131,7 @@ def _downloads(files: Sequence[Path]) -> list[Candidate]:
         with scratch_folder() as scratch, contextlib.suppress(Refused):
             copy = Copy(scratch)
             copy_submission(own, copy)
-        found.append(Candidate(folder, own, copy.digest(), str(folder)))
+        found.append(Candidate(folder, own, copy.digest(), shown_path(folder)))
     return found
 
 

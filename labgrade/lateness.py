@@ -7,13 +7,14 @@ word LATE in the name that Canvas gave the newest file. Gradescope has the dates
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from pathlib import Path
 
 from labgrade.export_names import parse_name
 from labgrade.roster import Student
 from labgrade.safe_copy import listed
+from labgrade.students import Matches
 from labgrade.submissions import Submission
 
 
@@ -25,10 +26,25 @@ def is_late(s: Submission, students: Sequence[Student]) -> bool:
     return any(told) if told else parse_name(s.path.name).late
 
 
-def doubt_about_lateness(s: Submission, students: Sequence[Student]) -> str:
-    """A reason to think that a late submission should lose no points; "" if there is none."""
-    if s.decided or not s.late:
-        return ""
+def questions_about_lateness(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:
+    """Ask about submissions whose lateness the class list contradicts, or cannot know."""
+    newer, without_time = [], []
+    for s in (s for s in submissions if not s.decided):
+        students = matches.students.get(s.name, ())
+        is_told = any(student.late is not None for student in students)
+        if s.late and (doubt := _reason_to_be_in_time(students)):
+            yield f"{s.name} counts as late, but {doubt}: decide with --on-time or --late"
+        elif is_told and s.is_newer_than_list:
+            newer.append(s.name)
+        elif not is_told and s.platform != "canvas" and any(student.has_due_date for student in students):
+            without_time.append(s.name)
+    if newer:
+        yield f"{listed(newer)} came after the class list, which tells who was late: pass a current one to `return`"
+    if without_time:
+        yield f"the class list has no time in a column Submitted for {listed(without_time)}: these count as in time"
+
+
+def _reason_to_be_in_time(students: Sequence[Student]) -> str:
     if in_time := [student.label for student in students if student.late is False]:
         return f"the class list says that {listed(in_time)} was in time"
     if extended := [student.label for student in students if student.has_extension and student.late is None]:

@@ -1,6 +1,12 @@
-"""Notice that the results of a submission are outdated, because its files or the installed packages have changed."""
+"""Notice that the results of a submission are outdated, because its files, packages or tests have changed."""
 
 from __future__ import annotations
+
+import ast
+import contextlib
+import hashlib
+from collections.abc import Iterable
+from pathlib import Path
 
 from labgrade.export_names import parse_name
 from labgrade.graded import Graded
@@ -30,6 +36,23 @@ def why_outdated(graded: Graded) -> str:
         if copy.digest() != s.digest and [digest.hex() for digest in copy.files.values()] != [s.only_file]:
             return CHANGED
         return changed_packages(graded, s.packages, packages_of(scratch))
+
+
+def describe_own_tests(files: Iterable[str]) -> tuple[str, ...]:
+    """The name and a digest of each file with tests of the course's own. Comments and layout do not count."""
+    found = []
+    for file in map(Path, files):
+        with contextlib.suppress(OSError, SyntaxError):
+            code = ast.unparse(ast.parse(file.read_bytes()))
+            found.append(f"{file.name} {hashlib.sha256(code.encode()).hexdigest()}")
+    return tuple(found)
+
+
+def changed_own_tests(before: Iterable[str], now: Iterable[str]) -> str:
+    """Name the files of `describe_own_tests` that have changed; "" if none has. A new file only adds trials."""
+    old, new = (dict(file.rsplit(" ", 1) for file in files) for files in (before, now))
+    changed = [name for name, digest in new.items() if old.get(name, digest) != digest]
+    return f"{listed(changed)} has changed" if changed else ""
 
 
 def changed_packages(graded: Graded, before: tuple[str, ...] | None, now: tuple[str, ...] | None) -> str:

@@ -18,7 +18,7 @@ from labgrade.graded import Graded
 from labgrade.grades import Grade, as_stored, could_not_be_graded, grade, is_finished, paper_summary
 from labgrade.grades_folder import disk_errors, replace_file
 from labgrade.gradescope_results import gradescope_results
-from labgrade.policy import Grading
+from labgrade.policy import Grading, GradingError
 from labgrade.protocol import Run, opened
 from labgrade.students import Matches
 from labrun import HOME
@@ -40,6 +40,8 @@ def publish(batch: Batch, matches: Matches | None = None, maximums: Mapping[str,
                 g.names, g.max_in_class_list = matches.names(g.name), (maximums or {}).get(g.name, 0.0)
                 _write_texts(graded.folder, g, batch.grading.rule)
                 grades.append(g)
+        if not grades:
+            raise GradingError(f"{batch.out} has no submissions: run `grade` first")
         stored = list(map(as_stored, grades))
         whole = {"schema": 3, "separate_trials": True, "settings": batch.grading, "submissions": stored}
         replace_file(batch.out / "grades.json", json.dumps(whole, default=vars).encode())

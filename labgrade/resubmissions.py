@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labgrade.export_names import names_a_person
+from labgrade.export_names import group_files, names_a_person, parse_name, shown
 from labgrade.grades_folder import read_earlier_attempts
-from labgrade.last_attempt import MAX_SECONDS_APART, time_of
+from labgrade.last_attempt import MAX_SECONDS_APART, last_attempt, time_of
+from labgrade.policy import GradingError
 from labgrade.roster import Roster
 from labgrade.students import match
 from labgrade.submissions import Submission, examine
@@ -53,8 +55,46 @@ def continued(s: Submission, before: Submission | None) -> Submission:
         return s
     if before.rejected:
         s = examine(s.name, list(s.files or (s.path,)), before.rejected)
-    removed = before.removed and s.has_same_files(before)
-    return replace(s, late=before.late, decided=before.decided, assigned=before.assigned, removed=removed)
+    return replace(_with_decisions_of(before, s), removed=before.removed and s.has_same_files(before))
+
+
+def examine_again(stored: Submission, file: str | None = None) -> Submission:
+    """Examine the files of a stored submission as they are now. Raises GradingError.
+
+    `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
+    """
+    files = stored.files_on_disk()
+    if file and not (files and last_attempt(files).rivals_of(file)):
+        files = _replacing_files(stored, Path(os.path.abspath(file)))
+    if not files:
+        raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
+    rejected = set(stored.rejected)
+    if chosen := file and last_attempt(files).rivals_of(file):
+        rejected = (rejected | chosen[1]) - {chosen[0]}
+    s = _with_decisions_of(stored, examine(stored.name, files, tuple(sorted(rejected))))
+    if s.platform or (s.path == stored.path and not stored.platform):
+        return s
+    # The file's name does not tell whose it is, or that Canvas has marked the submission as late
+    assigned = stored.assigned or ("" if stored.platform else (stored.id or stored.student).partition(", ")[0])
+    decided = stored.decided or parse_name(stored.path.name).late
+    return replace(
+        s, platform=stored.platform, student=stored.student, id=stored.id, assigned=assigned, decided=decided
+    )
+
+
+def _replacing_files(stored: Submission, file: Path) -> list[Path]:
+    if not file.exists():
+        raise GradingError(f"--file {shown(file.name)}: there is no such file, and {stored.name} has no such Raft")
+    name, files = group_files([file])[0]
+    if name.platform and stored.platform and name.id != stored.id:
+        raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")
+    return files
+
+
+def _with_decisions_of(before: Submission, s: Submission) -> Submission:
+    """Carry over whose a submission is, and what is known of its lateness."""
+    kept = {name: getattr(before, name) for name in ("late", "decided", "is_newer_than_list", "assigned")}
+    return replace(s, **kept)
 
 
 def is_older_attempt(s: Submission, stored: Submission, out: Path) -> bool:

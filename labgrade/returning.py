@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,7 +13,7 @@ from labgrade.feedback_files import write_feedback
 from labgrade.grade_texts import Agenda, agenda_lines, missing_submissions, ungraded_submissions
 from labgrade.grades import Grade, could_not_be_graded, is_finished
 from labgrade.grades_folder import CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP, MOODLE_CSV, SCORES, disk_errors, own_file
-from labgrade.lateness import doubt_about_lateness
+from labgrade.lateness import questions_about_lateness
 from labgrade.pages import write_pages
 from labgrade.policy import Grading
 from labgrade.roster import Roster
@@ -42,7 +43,7 @@ class ClassResults:
         return [g for g in settled if not self.roster or g.name in self.matches.students]
 
 
-def return_grades(out: Path, results: ClassResults, questions: Sequence[str] = ()) -> list[str]:
+def return_grades(out: Path, results: ClassResults) -> list[str]:
     """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError."""
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
@@ -50,15 +51,16 @@ def return_grades(out: Path, results: ClassResults, questions: Sequence[str] = (
     with disk_errors(out):
         uploads, by_hand = _write_scores(out, results)
         agenda = Agenda(
-            questions=[*matches.questions, *questions, *_questions(results), *by_hand],
+            questions=[*matches.questions, *_questions(results), *by_hand],
             to_contact=ungraded_submissions(grades, matches),
             missing=missing_submissions(results.roster, matches),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
         )
         write_pages(out, grades, results.grading, agenda)
         uploads += _write_feedback(out, results)
-    first = [f"answer {counted(len(agenda.questions), 'question')} above before you upload"] * bool(agenda.questions)
-    return [*agenda_lines(agenda, grades), "", *first, *uploads]
+    if agenda.questions:
+        uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
+    return [*agenda_lines(agenda, grades), "", *uploads]
 
 
 def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str]]:
@@ -70,6 +72,12 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
         scores = {}
     # Without the platform's own list, the numbers in the names of its files identify the students
     own = [g for g in scores.values() if g.id and not results.submissions[g.name].assigned]
+    numbers = Counter((g.platform, g.id) for g in results.grades.values())
+    if twice := [g.name for g in own if g.platform and numbers[g.platform, g.id] > 1]:
+        by_hand.append(
+            f"{listed(twice)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
+        )
+        own = [g for g in own if g.name not in twice]
     for_moodle = [g for g in own if g.platform == "moodle" and g.name not in results.matches.named_after_group]
     uploads += gradebooks.write_moodle(own_file(out, MOODLE_CSV), for_moodle)
     uploads += _zeros_for_moodle([g.student for g in for_moodle if not g.score])
@@ -88,16 +96,14 @@ def _write_for_class_list(
     what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
     scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
     what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
-    zeros = {
-        student.who: student.label for student, cell in cells.items() if cell == "0" and roster.platform == "moodle"
-    }
-    return [f"upload {file}: {what}", *_zeros_for_moodle(list(zeros.values()))], by_hand
+    zeros = [f"{x.label} ({x.participant})" for x, cell in cells.items() if cell == "0" and roster.platform == "moodle"]
+    return [f"upload {file}: {what}", *_zeros_for_moodle(zeros)], by_hand
 
 
 def _zeros_for_moodle(names: Sequence[str]) -> list[str]:
-    return (
-        [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {', '.join(names)}"] if names else []
-    )
+    if not names:
+        return []
+    return [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {', '.join(dict.fromkeys(names))}"]
 
 
 def _write_feedback(out: Path, results: ClassResults) -> list[str]:
@@ -116,10 +122,10 @@ def _questions(results: ClassResults) -> Iterator[str]:
     if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
     yield from (f"{name} has no score yet: {g.withheld}" for name, g in results.grades.items() if g.withheld)
-    for name, s in results.submissions.items():
-        doubt = doubt_about_lateness(s, results.matches.students.get(name, ()))
-        if doubt and results.grading.late_penalty:
-            yield f"{name} counts as late, but {doubt}: decide with --on-time or --late"
+    if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
+        yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
+    if results.grading.late_penalty:
+        yield from questions_about_lateness(results.submissions.values(), results.matches)
     if groups := [name for name, s in results.submissions.items() if _may_be_of_unknown_group(s, results.matches)]:
         yield (
             f"{listed(groups)}: the name in the file is not the student's. If it is a group's, pass the groups with "

@@ -41,6 +41,7 @@ class Student:
     late: bool | None  # None if the class list does not tell
     participant: str = ""  # Moodle's identifier, such as "Participant 1234", which is also one of the `ids`
     canvas_id: str = ""  # Canvas's number for the user, if the class list is from there; also one of the `ids`
+    has_due_date: bool = False
     has_extension: bool = False
 
     @property
@@ -94,7 +95,7 @@ class Roster:
         if not (IDENTIFYING - {"first"}) & kinds:
             raise GradingError(f"{self.file} has no column that is called Name, ID or Email: add a header")
         self.titles = [cell.strip() for cell in self.rows[self.header]]
-        self.points_possible = next((row for row in self.rows if "".join(row[:1]).strip() == "Points Possible"), [])
+        self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
         self.platform = "moodle" if {"participant", "status"} <= kinds else "canvas" if self.points_possible else ""
         rows = range(self.header + 1, len(self.rows))
         self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
@@ -156,7 +157,8 @@ class Roster:
 
     def _student(self, row: int) -> Student | None:
         names = self.cells(row, "name")[:1] or [*self.cells(row, "first"), *self.cells(row, "last")]
-        ids, emails = self.cells(row, "id", "participant"), self.cells(row, "email")
+        ids = list(map(_without_decimals, self.cells(row, "id", "participant")))
+        emails = self.cells(row, "email")
         name = " ".join(names)
         whole = " ".join([name, *ids, *emails]).strip()
         if not whole or name in ("Points Possible", "Student, Test"):  # Canvas's own rows
@@ -175,7 +177,8 @@ class Roster:
             group="".join(self.cells(row, "group")[:1]),
             late=self._is_late(row),
             participant="".join(self.cells(row, "participant")[:1]),
-            canvas_id="".join(canvas_ids[:1]),
+            canvas_id=_without_decimals("".join(canvas_ids[:1])),
+            has_due_date=bool(self._date_cells(row, "due", "extension")),
             has_extension=bool(self._date_cells(row, "extension")),
         )
 
@@ -192,6 +195,11 @@ class Roster:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
         status = self.cells(row, "status")
         return status_says_late(status[0]) if self.platform == "moodle" and status else None
+
+
+def _without_decimals(id: str) -> str:
+    """Spreadsheets may write the ID 1001 as 1001.0."""
+    return re.sub(r"^(\d+)[.,]0+$", r"\1", id)
 
 
 def _parse(text: str, separator: str) -> list[list[str]]:

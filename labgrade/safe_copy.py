@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from labgrade.export_names import shown
-from labgrade.scratch import scratch_folder as scratch_folder
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower

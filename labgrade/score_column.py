@@ -21,6 +21,7 @@ class ScoreColumn:
     def __init__(self, roster: Roster, assignment: str) -> None:
         self._roster = roster
         self.index = _find_column(roster, assignment)
+        self._maximums = {self._own_maximum_cell(student) for student in roster.students} - {""}
         self.title = "".join(roster.titles[self.index : self.index + 1]) or assignment or "Score"
 
     def is_excused(self, student: Student) -> bool:
@@ -41,6 +42,13 @@ class ScoreColumn:
         return text.replace(".", ",") if has_comma else text
 
     def _maximum_cell(self, student: Student) -> str:
+        """An empty cell stands for the maximum that all other students have. Raises ValueError if they differ."""
+        own = self._own_maximum_cell(student)
+        if not own and len(self._maximums) > 1:
+            raise ValueError(f"row {student.row + 1} has no maximum score")
+        return own or "".join(self._maximums)
+
+    def _own_maximum_cell(self, student: Student) -> str:
         roster, column = self._roster, self.index
         beside = [roster.cell(student.row, column + 1)] if roster.platform == "moodle" else []
         return next(

@@ -51,7 +51,9 @@ class Submission:
     reason: str = ""  # why it cannot be graded; "" if it can
     log: str = field(default="", repr=False)  # the traceback of an unexpected error
 
-    # Decisions, which the grades folder keeps
+    # Kept by the grades folder
+    own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.outdated_results)
+    is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
     decided: bool = False  # whether a person has decided that it is late or not
     rejected: tuple[str, ...] = ()  # digests of the attempts that a person has ruled out (labgrade.last_attempt)
     assigned: str = ""  # the ID, e-mail address or name of the student whom a person has named as its author
@@ -103,8 +105,9 @@ def examine(name: str, files: list[Path], rejected: tuple[str, ...] = ()) -> Sub
         try:
             attempt = s.attempt
             copy.doubts += attempt.doubts
+            s = replace(s, undecided=tuple(attempt.undecided))
             choice = choose_solution(copy, copy_submission(attempt.files, copy))
-            s = replace(s, **choice._asdict(), undecided=tuple(attempt.undecided), packages=packages_of(scratch))
+            s = replace(s, **choice._asdict(), packages=packages_of(scratch))
             s = replace(s, digest=copy.digest(), only_file=_digest_of_only_file(copy))
         except Refused as e:
             s = replace(s, reason=str(e))

@@ -50,6 +50,24 @@ def test_decision_about_lateness_overrides_the_class_list(graded: SmallCourse) -
 def test_resubmission_asks_for_a_newer_class_list(graded: SmallCourse) -> None:
     graded.write("in/ben_eng.py", f"{PASSES}# better\n")
     assert "ben_eng came after the class list, which tells who was late" in graded.grade("--roster", "class.csv")
+    assert "ben_eng came after the class list" in graded.run("regrade", "out", "ben")
+    assert "questions" not in graded.run("return", "out", "--roster", "class.csv")
+
+
+def test_submission_without_a_time_in_the_class_list_is_asked_about(course: SmallCourse) -> None:
+    course.write("in/ada_bos.py", PASSES)
+    course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-22,\n")
+    assert "no time in a column Submitted for ada_bos: these count as in time" in course.grade("--roster", "class.csv")
+
+
+def test_all_submissions_run_again_if_a_test_of_the_course_changes(graded: SmallCourse) -> None:
+    for text in ("limit = 1\n", "limit = 1  # a comment\n"):
+        graded.write("test_mine.py", text)
+        assert "graded again" not in graded.grade("--with", "test_mine.py")
+    graded.write("test_mine.py", "limit = 2\n")
+    printed = graded.grade("--with", "test_mine.py", "--only", "ada")
+    assert "ada_bos is graded again, because test_mine.py has changed" in printed
+    assert "ben_eng has no score yet: test_mine.py has changed" in printed
 
 
 def test_extension_without_a_time_of_submission_is_asked_about(course: SmallCourse) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -83,6 +84,13 @@ SPELLINGS: dict[str, tuple[list[list[str]], str, str, str]] = {  # a table, its 
     "Moodle in Swedish": (moodle(SWEDISH, "Deltagare "), "utf-8", ",", "\n"),
     "Moodle in Polish": (moodle(POLISH, "Uczestnik "), "utf-8", ",", "\n"),
     "Canvas": (canvas(), "utf-8", ",", "\n"),
+    "Canvas in another order": (reordered(canvas()), "utf-8", ",", "\n"),
+    "Canvas with decimals in its IDs": (
+        [[re.sub(r"^7.$", r"\g<0>.0", cell) for cell in row] for row in canvas()],
+        "utf-8",
+        ",",
+        "\n",
+    ),
     "Canvas for Excel": (canvas(), "utf-8-sig", ";", "\n"),
     "Canvas with decimal commas": (canvas(most="100,00"), "utf-8-sig", ";", "\n"),
     "Canvas with a hidden assignment": (
@@ -480,6 +488,13 @@ def test_score_is_scaled_or_the_maximum_is_reported(tmp_path: Path, maximum: str
     assert [row[1] for row in csv.reader(written.decode().splitlines()[1:])] == [score, score] * bool(score)
     problem = f"class.csv: {maximum!r} is no maximum score, so scores are missing: write it like 100, and pass the list to `return`"
     assert advice == ([] if score else [problem])
+
+
+@pytest.mark.parametrize(("third", "score"), [("100", b"Ada Bos,50\n"), ("80", b"")])
+def test_empty_maximum_is_that_of_all_other_students(tmp_path: Path, third: str, score: bytes) -> None:
+    roster = Roster(f"Name,Max points\nAda Bos,\nBen Eng,100\nCleo Ng,{third}\n".encode(), "class.csv")
+    written, advice = upload(tmp_path, roster, [grade("ada_bos", 0.5)])
+    assert (written, "row 2 has no maximum score" in "".join(advice)) == (b"Name,Score\n" + score, not score)
 
 
 @pytest.mark.parametrize("maximum", ["1.001", "1,001", "1.001,00"])

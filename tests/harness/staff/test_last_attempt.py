@@ -98,6 +98,30 @@ def test_older_download_does_not_replace_a_newer_one(course: SmallCourse, old: s
     assert list(course.scores().values()) == [0]
 
 
+@pytest.mark.parametrize(
+    ("file", "score"), [("bosada_LATE_12_9001_raft.py", "5"), (f"{ADA}/raft.py", "10"), ("ada_bos.py", "10")]
+)
+def test_file_from_elsewhere_replaces_a_submission(course: SmallCourse, file: str, score: str) -> None:
+    course.write("class.csv", "Name\nAda Bos\n")
+    course.write(f"in/{file}", FAILS)
+    course.write("mail/fixed.py", PASSES)
+    course.grade("--roster", "class.csv")
+    for command in (["regrade", "out", "ada", "--file", "mail/fixed.py"], ["regrade", "out", "ada"]):
+        course.run(*command)
+        assert course.upload() == {"Ada Bos": score}
+    course.grade()
+    assert course.upload() == {"Ada Bos": score}
+
+
+def test_student_whose_name_has_changed_is_not_uploaded_twice(course: SmallCourse) -> None:
+    course.write("in/bosada_12_9001_raft.py", FAILS)
+    course.write("in/engada_12_9500_raft.py", PASSES)
+    assert "the same number occurs twice" in course.grade()
+    assert not Path("out/canvas.csv").exists()
+    course.run("remove", "out", "bosada")
+    assert course.upload("canvas.csv") == {"engada": "10"}
+
+
 def test_file_that_has_been_replaced_does_not_come_back(course: SmallCourse) -> None:
     course.write("class.csv", "Name\nAda Bos\n")
     course.write("in/ada_bos.py", FAILS)

@@ -60,7 +60,7 @@ def test_groups_from_moodle_get_their_scores_and_feedback(moodle: SmallCourse) -
         )
         assert told.splitlines()[-4:] == [
             "upload out/scores.csv: the scores of 3 students in 'Grade', scaled from 10 to 100 points",
-            "Moodle 5.2 and later do not import a score of 0: enter it by hand for Eve Sim",
+            "Moodle 5.2 and later do not import a score of 0: enter it by hand for Eve Sim (Participant 74)",
             "then upload out/feedback.zip: the feedback pages of 2 submissions",
             "the zip lacks Default_group: send the pages in out/feedback yourself",
         ]
