@@ -124,11 +124,13 @@ class _Key:
     def _find_surplus(
         self, get: Operation, values: Iterable[str], counts: Counter[str], horizon: float
     ) -> Iterator[Contradiction]:
-        """Find values that the Get shows more often than it can see them."""
-        for value in values:
-            visible = self._visible(get, value, horizon)
-            if counts[value] <= len(visible):
-                continue
+        """Find values that the Get shows more often than it can see them.
+
+        A value that it cannot see at all comes first: if a Put had no effect, the next phase's values look repeated.
+        """
+        surplus = [(value, self._visible(get, value, horizon)) for value in values]
+        surplus = [(value, visible) for value, visible in surplus if counts[value] > len(visible)]
+        for value, visible in sorted(surplus, key=lambda pair: bool(pair[1])):
             if visible:
                 yield Contradiction(get, visible[-1], "repeated")
             elif replaced := [write for write in self._by_value[value] if write.returned < horizon]:

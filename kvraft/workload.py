@@ -9,7 +9,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from kvraft.config import Client, Config, electionTimeout
+from kvraft.config import Client, Config, electionTimeout, element
+from raft.differences import around_difference
 
 __all__ = ["GenericTest", "SpeedTest", "checkClntAppends", "element", "use_random_keys"]
 
@@ -18,10 +19,7 @@ __tracebackhide__ = True
 PHASES = 3
 PHASE = 5.0  # s
 
-
-def element(client: int, count: int) -> str:
-    """Return what a client appends or puts in its write number `count`, from 0."""
-    return f"x {client} {count} y"
+use_random_keys = Config.use_random_keys
 
 
 def GenericTest(
@@ -123,22 +121,8 @@ def _use_own_key(cfg: Config, client: Client, counts: list[int], done: threading
             expected += value
             counts[client.number] += 1
         elif (value := client.Get(key)) != expected:
-            cfg.fail(f"get wrong value, key {key}, wanted:\n{expected}\n, got\n{value}\n")
-
-
-def use_random_keys(cfg: Config, client: Client, counts: list[int], done: threading.Event) -> None:
-    """Append to, replace and read the keys of all clients. The check of the history judges the results."""
-    while not done.is_set():
-        key = str(cfg.rng.randrange(len(counts)))
-        value = element(client.number, counts[client.number])
-        if cfg.rng.random() < 0.5:
-            client.Append(key, value)
-        elif cfg.rng.random() < 0.1:
-            client.Put(key, value)
-        else:
-            client.Get(key)
-            continue
-        counts[client.number] += 1
+            wanted, got = around_difference(expected, value)
+            cfg.fail(f"get wrong value, key {key}, wanted:\n{wanted}\n, got\n{got}\n")
 
 
 def _partition(cfg: Config, done: threading.Event) -> None:
@@ -158,7 +142,8 @@ def checkClntAppends(cfg: Config, client: int, value: str, count: int) -> None:
         wanted = element(client, j)
         at = value.find(wanted)
         if at < 0:
-            cfg.fail(f"{client} missing element {wanted} in Append result {value}")
+            shown, _ = around_difference(value, value[: max(last, 0)])  # around the element before it
+            cfg.fail(f"{client} missing element {wanted} in Append result {shown}")
         if value.rfind(wanted) != at:
             cfg.fail(f"duplicate element {wanted} in Append result")
         if at <= last:

@@ -28,7 +28,6 @@ import multiprocessing
 import re
 import statistics
 import sys
-import tempfile
 import warnings
 from collections import Counter
 from collections.abc import Sequence
@@ -43,6 +42,7 @@ from labgrade.graded import Graded
 from labgrade.paths import GALLERY, HARNESS_TESTS
 from labgrade.policy import Grading, GradingError
 from labgrade.progress import run
+from labgrade.scratch import scratch_folder
 from labgrade.submissions import Submission
 from labrun import solution
 from labrun.hunt.execute import Target
@@ -134,8 +134,8 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
             continue
         submissions = [Submission(bug.path, bug.name, solution=bug.path.name, called=bug.path.name) for bug in of_part]
         settings = replace(grading, parts=part, trusted=True, confirm=0)
-        with tempfile.TemporaryDirectory(prefix="labgrade-gallery-") as out:
-            with closing(Batch(submissions, settings, Path(out))) as batch:
+        with scratch_folder() as out:
+            with closing(Batch(submissions, settings, out)) as batch:
                 batch.prepare()
                 for bug in of_part:
                     for test in dict(bug.caught_by).keys() - set(batch.tests):

@@ -6,22 +6,26 @@ import traceback
 import warnings
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from labrun.locked_calls import LockedCalls as LockedCalls
 from labrun.locked_calls import line_of
 from labrun.sanitize import shown
 from labwatch import Broken
-from labwatch.source import Complaint, Line, SelfDeadlock, Source
+from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
+from raft.threads import describe_exception, is_of_program
 
 if TYPE_CHECKING:
+    from labrun.solution import Solution
     from labrun.trial_run import TrialRun
+    from labwatch.trial_index import ServiceEvidence
 
 MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
 
 
-def causes_of(run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken]) -> tuple[str, ...]:
-    """The likely causes of a failed trial, given its warnings and the broken rules of the paper.
+def causes_of(
+    run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken], error: BaseException | None = None
+) -> tuple[str, ...]:
+    """The likely causes of a failed trial, given its warnings, the broken rules of the paper and what the test raised.
 
     Empty without a journal. After an internal error, the only cause says so.
     """
@@ -41,7 +45,9 @@ def causes_of(run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Se
             ],
             complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
             broken=broken,
-            history=getattr(run.trial, "history", None),  # only in lab 3
+            error=None if error is None else _raised(error),
+            threads=run.trial.threads if run.trial else (),
+            service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
             standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.standstills],
         )
         return tuple(map(shown, likely(evidence)))
@@ -49,6 +55,26 @@ def causes_of(run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Se
         place = traceback.extract_tb(e.__traceback__)[-1]
         where = f"{Path(place.filename).name}:{place.lineno}"
         return (shown(f"unknown, because the diagnosis failed; please report this internal error: {e!r} at {where}"),)
+
+
+def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
+    """`trial` is a Trial of kvraft.config."""
+    from labwatch.trial_index import ServiceEvidence
+
+    source = Source(service.likely_files()[:MAX_FILES])
+    return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
+
+
+def _raised(error: BaseException) -> Raised:
+    """Describe an exception, or the exception that ended a thread and thus the trial."""
+    if getattr(error, "cause", "") == "died" and error.__cause__ is not None:
+        error = error.__cause__
+    lines = [
+        Line(Path(frame.f_code.co_filename).name, number, frame.f_code.co_name)
+        for frame, number in traceback.walk_tb(error.__traceback__)
+        if is_of_program(frame)
+    ]
+    return Raised(describe_exception(error), lines[-1] if lines else None)
 
 
 def _complaint(w: warnings.WarningMessage) -> Complaint | None:

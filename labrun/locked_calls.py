@@ -50,6 +50,6 @@ def _caller(frame: FrameType | None) -> FrameType | None:
 
 
 def line_of(place: Any) -> Line:
-    """Convert a place of raft.threads or labsim."""
-    file, line, function = (place.file, place.line, place.function) if isinstance(place, Place) else place
+    """Convert a Place, or the file, line and function that an isolated server has sent."""
+    file, line, function = place if isinstance(place, (tuple, list)) else (place.file, place.line, place.function)
     return Line(Path(file).name, line, function)

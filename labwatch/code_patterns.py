@@ -9,7 +9,9 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from typing import cast
 
+from labwatch.message_fields import plainly
 from labwatch.source import Line, Source
 
 
@@ -126,6 +128,21 @@ def bare_decodes(source: Source) -> Iterator[Line]:
                 yield line
 
 
+def unbounded_decrements(source: Source) -> Iterator[tuple[Line, int]]:
+    """Lines like `nextIndex[i] -= 2` that no other assignment to nextIndex follows in their function, and the step."""
+    for function, head in source.functions():
+        stores = [node for node in _own_nodes(function) if _stores_next_index(node)]
+        for node in _own_nodes(function):
+            match node:
+                case ast.AugAssign(op=ast.Sub(), value=ast.Constant(value=int(step))) if [node.target] == stores[-1:]:
+                    yield head.of(node), step
+
+
+def _stores_next_index(node: ast.AST) -> bool:
+    is_store = isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store)
+    return is_store and plainly(_name(cast(ast.Subscript, node).value)) == "nextindex"
+
+
 def pauses_in_with(source: Source) -> Iterator[Line]:
     """Lines with `sleep` or `applyCh.put` in the body of a `with`, most likely of a lock."""
     for block, at in source.nodes:
@@ -133,6 +150,32 @@ def pauses_in_with(source: Source) -> Iterator[Line]:
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
             if called.endswith(("sleep", "applyCh.put")):
                 yield at.of(node)
+
+
+def waits_with_lock(source: Source) -> Iterator[tuple[Line, str]]:
+    """Lines that sleep, or wait for an Event, a queue or a future, in the body of a `with` of a lock; and the lock."""
+    made: dict[str, set[str]] = defaultdict(set)  # by class: the variables and attributes that hold its objects
+    for node, _ in source.nodes:
+        match node:
+            case ast.Assign(targets=[target], value=ast.Call(func=cls)) | ast.AnnAssign(target, _, ast.Call(func=cls)):
+                made[_name(cls)].add(_name(target))
+    locks = made["Lock"] | made["RLock"] | made["Condition"]
+    for block, at in source.nodes:
+        items = [item.context_expr for item in block.items] if isinstance(block, ast.With) else []
+        held = next((ast.unparse(item) for item in items if _name(item) in locks), "")
+        for node in _own_nodes(block) if held and not _released(block) else ():
+            if isinstance(node, ast.Call) and _blocks(node, events=made["Event"] - locks):
+                yield at.of(node), held
+
+
+def _blocks(call: ast.Call, events: set[str]) -> bool:
+    """Whether a call waits without releasing a lock. `events` are the names of Events."""
+    match call.func:
+        case ast.Attribute(value=event, attr="wait"):
+            return _name(event) in events
+        case ast.Attribute(attr="get" | "result"):
+            return not call.args and all(keyword.arg == "timeout" for keyword in call.keywords)
+    return _name(call.func) == "sleep"
 
 
 def invalid_messages(source: Source) -> Iterator[Line]:

@@ -59,6 +59,13 @@ class Complaint(NamedTuple):
     line: Line
 
 
+class Raised(NamedTuple):
+    """The exception that ended a trial: its class and text, and the innermost line of the solution."""
+
+    text: str
+    line: Line | None
+
+
 class Source:
     """The syntax of Python files. Files that cannot be read or parsed are left out."""
 

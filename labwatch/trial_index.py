@@ -9,20 +9,36 @@ never arrived. If the journal has dropped events, the index lacks them.
 from __future__ import annotations
 
 import functools
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from kvraft.history import Operation
 from labrpc import Loss
 from labwatch import journal as j
 from labwatch.message_fields import Fields, Message, kind_of
 from labwatch.raft_rules import Broken
-from labwatch.source import CallSite, Complaint, SelfDeadlock, Source
+from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
+
+if TYPE_CHECKING:
+    from kvraft.clerk_calls import ClerkCall
+    from kvraft.operation import Operation
+    from raft.threads import ThreadFacts
 
 NO_MESSAGE = Message()
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
+PARTITION = re.compile(r"partition (.*) from (.*)")  # the note that precedes the Connect events of a partition
+
+
+@dataclass
+class ServiceEvidence:
+    """What the harness of lab 3 has recorded besides the journal."""
+
+    source: Source  # of the service
+    history: Sequence[Operation]
+    calls: Sequence[ClerkCall] = ()
+    maxraftstate: int = -1
 
 
 @dataclass
@@ -35,7 +51,9 @@ class Evidence:
     self_deadlocks: Sequence[SelfDeadlock] = ()
     complaints: Sequence[Complaint] = ()
     broken: Sequence[Broken] = ()  # rules of the paper
-    history: Sequence[Operation] | None = None  # of the clerks in lab 3
+    error: Raised | None = None
+    threads: Sequence[ThreadFacts] = ()  # of the solution, when the test failed
+    service: ServiceEvidence | None = None  # in lab 3
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
 
 
@@ -83,6 +101,7 @@ class Server:
     put: bool = False  # whether it put anything on applyCh
     ignored: list[j.Ignored] = field(default_factory=list)
     starts: list[float] = field(default_factory=list)  # s
+    crashes: dict[int, float] = field(default_factory=dict)  # by incarnation, s
     saves: list[j.Saved] = field(default_factory=list)
     made_snapshots: list[j.MadeSnapshot] = field(default_factory=list)  # by its service
     applied_snapshots: list[j.AppliedSnapshot] = field(default_factory=list)  # that it put on applyCh
@@ -93,9 +112,14 @@ class Server:
         return [*self.made_snapshots, *self.applied_snapshots]
 
     def was_connected(self, since: float, until: float) -> bool:
-        """Whether the server was connected from `since` to `until` without a break."""
+        """Whether the server was connected, and in no minority of a partition, from `since` to `until`."""
         before = [yes for time, yes in self.connected if time <= since]
         return bool(before and before[-1]) and all(yes for time, yes in self.connected if since < time <= until)
+
+    def was_cut_off(self, since: float, until: float) -> bool:
+        """Whether the server was disconnected, or in the minority of a partition, all the time."""
+        before = [yes for time, yes in self.connected if time <= since]
+        return not any(before[-1:]) and not any(yes for time, yes in self.connected if since < time <= until)
 
 
 @dataclass
@@ -130,6 +154,8 @@ class TrialIndex:
         self.servers: dict[int, Server] = defaultdict(Server)
         self.put: dict[int, dict[int, j.Applied]] = defaultdict(dict)  # by index and server: first command on applyCh
         self.started: dict[tuple[int, int | None], j.Took] = {}  # by server and index: commands that Start accepted
+        self.accepted: list[j.Took] = []  # all commands that Start accepted, in order
+        self._cut_off: set[int] = set()  # servers that a new partition leaves without a majority
         self._terms: Counter[int] = Counter()  # by server: the highest term in requests that it sent or received
         self.wrong_start: j.Took | None = None
         self.wrong_state: j.Said | None = None
@@ -139,6 +165,8 @@ class TrialIndex:
         self.has_other_methods = False  # RPCs that the paper does not have
         self.replies_are_reordered = False
         self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
+        if evidence.error is not None:
+            self.errors.append(evidence.error.text)
         for event in list(evidence.journal.events):
             if isinstance(event, j.End):
                 break
@@ -153,6 +181,9 @@ class TrialIndex:
                 self.errors.append(event.what)
             elif isinstance(event, j.Failed):
                 self.errors.append(event.text)
+            elif isinstance(event, j.Noted) and (partition := PARTITION.fullmatch(event.text)):
+                sides = [re.findall(r"\d+", side) for side in partition.groups()]
+                self._cut_off = {int(server) for side in sides if len(side) <= self.n // 2 for server in side}
 
     def _add_server_event(self, event: j.OfServer, server: Server) -> None:
         server.put |= isinstance(event, (j.Applied, j.AppliedSnapshot, j.Ignored))
@@ -160,9 +191,11 @@ class TrialIndex:
             case j.Start():
                 server.starts.append(event.time)
             case j.Crash():
+                server.crashes[event.incarnation] = event.time
                 server.connected.append((event.time, False))
             case j.Connect():
-                server.connected.append((event.time, event.yes))
+                server.connected.append((event.time, event.yes and event.server not in self._cut_off))
+                self._cut_off.discard(event.server)
             case j.Saved():
                 server.saves.append(event)
             case j.MadeSnapshot():
@@ -184,6 +217,7 @@ class TrialIndex:
                     self.wrong_start = self.wrong_start or event
                 if event.leads is not False:
                     self.started.setdefault((event.server, event.index), event)
+                    self.accepted.append(event)
 
     def _add_call_event(self, event: j.OfCall) -> None:
         if isinstance(event, j.Sent):
@@ -230,6 +264,14 @@ class TrialIndex:
     def _see_term(self, server: int, call: Call) -> None:
         if call.kind in HANDLERS:  # a PreVote may contain a term in which no server is
             self._terms[server] = max(self._terms[server], call.term or 0)
+
+    def time_of(self, number: int) -> float:
+        """The time (s) of the event with this number."""
+        return next((event.time for event in self.evidence.journal.events if event.number == number), 0.0)
+
+    def failed_with(self, text: str) -> bool:
+        """Whether the message of the trial's failure, or of an exception, contains a text."""
+        return any(text in error for error in self.errors)
 
     def standstills(self) -> list[float]:
         """The length (s) of each period of the trial in which the machine did not let the process run."""

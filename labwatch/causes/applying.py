@@ -18,6 +18,7 @@ from labwatch.causes.common import (
     where,
 )
 from labwatch.trial_index import Call, TrialIndex
+from raft.differences import short_repr
 
 
 def nothing_applied(trial: TrialIndex) -> Iterator[str]:
@@ -48,6 +49,19 @@ def nothing_applied(trial: TrialIndex) -> Iterator[str]:
     if lines := trial.source.reads("applyCh"):
         said += f"; applyCh is used at {', '.join(map(str, lines[:3]))}{hidden_errors(trial)}"
     yield said
+
+
+def different_commands(trial: TrialIndex) -> Iterator[str]:
+    """Two servers put commands on applyCh at one index that came from different calls of Start."""
+    started = {repr(took.command) for took in trial.accepted}  # others may be commands that a service has changed
+    for index, by_server in sorted(trial.put.items()):
+        known = {repr(put.command): put for put in by_server.values() if repr(put.command) in started}
+        if len(known) > 1:
+            one, other, *_ = known.values()
+            yield (
+                f"at index {index}, server {one.server} put {short_repr(one.command)} on applyCh, and server "
+                f"{other.server} {short_repr(other.command)}, at {at(other)} (State Machine Safety, Figure 3)"
+            )
 
 
 def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
@@ -83,10 +97,17 @@ def _describe_gap(
             f"{said} without the snapshot up to index {index - 1}, which it had received at {at(received)}: let one "
             f"thread put snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
         )
-    if not last and covered:
+    installed = [e for e in trial.servers[server].applied_snapshots if e.incarnation < incarnation]
+    if not last and installed and installed[-1].index == index - 1 and index - 1 not in covered:
         return (
-            f"{said} first, and had restarted with a snapshot up to index {' or '.join(map(str, covered))}: are the "
-            "log and its snapshot saved together, and does Make continue after the snapshot?"
+            f"{said} first, and had restarted without the snapshot up to index {index - 1}, which it had installed at "
+            f"{at(installed[-1])}: does {trial.handler('install')} save the snapshot together with the log?"
+        )
+    if not last and covered:
+        ends = f" up to index {' or '.join(map(str, covered))}" if len(covered) <= 3 else ""
+        return (
+            f"{said} first, and had restarted with a snapshot{ends}: are the log and its snapshot saved together, and "
+            "does Make continue after the snapshot?"
         )
     in_first_file = [line for line in lines if line.file == lines[0].file]
     place = f" (applyCh is used at {in_first_file[-1]})" if lines else ""
@@ -110,18 +131,22 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[str]:
     """
     sizes = {e.size for known in trial.servers.values() for e in known.made_snapshots}
     for server, known in sorted(trial.servers.items()):
-        if not known.made_snapshots:
-            continue
-        made = known.made_snapshots[0]
+        made = next(
+            (snapshot for snapshot in known.made_snapshots if server in trial.put.get(snapshot.index, ())), None
+        )
+        if made is None:
+            continue  # a Raft may ignore a snapshot with an index that it has not applied
+        # A Raft can begin to put one more entry on applyCh while Snapshot hangs.
+        returned = any(index > made.index + 1 for _, index in known.applied[made.incarnation])
         never = not any(saved.snapshot in sizes for saved in known.saves)
         for before, saved in itertools.pairwise(known.saves):
-            late = never and saved.time > made.time + REACTION_TIME
+            late = never and returned and saved.time > made.time + REACTION_TIME
             discards = saved.number > made.number and 2 * saved.state < before.state
             if saved.snapshot not in sizes and (late or discards or before.snapshot in sizes):
                 yield (
                     f"server {server} was given a snapshot of {made.size} bytes at {at(made)}, and saved one of "
                     f"{saved.snapshot} bytes at {at(saved)}: does Snapshot{where(trial.source.head('Snapshot'))} pass "
-                    "it to SaveStateAndSnapshot, and does every later save keep it?"
+                    "it to Save, and does every later save keep it?"
                 )
 
 

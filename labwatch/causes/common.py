@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+import itertools
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import TypeVar
 
 from labwatch import journal as j
 from labwatch.trial_index import Call, TrialIndex
+from raft.differences import short_repr
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
 MANY_REFUSALS = 10  # consecutive refusals that are too many for a coincidence
+
+Index = TypeVar("Index")
+
+
+def first_message(diagnoses: Iterable[Callable[[Index], Iterator[str]]], index: Index) -> list[str]:
+    """The first message of these diagnoses, or an empty list."""
+    return list(itertools.islice((message for diagnose in diagnoses for message in diagnose(index)), 1))
 
 
 def at(event: j.Event | None) -> str:
@@ -36,15 +46,25 @@ def named(servers: Iterable[int]) -> str:
     return f"servers {', '.join(most)} and {last}" if most else f"server {last}"
 
 
+def describe_fields(fields: Mapping[str, object]) -> str:
+    """Describe the fields of a message, as in "Client=7, Seq=2"."""
+    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items()) or "only zero values"
+
+
 def where(line: object) -> str:
     """A line of the solution in parentheses, to append to a name; "" if the line is unknown."""
     return f" ({line})" if line else ""
 
 
-def unsent(trial: TrialIndex, method: str) -> str:
-    """Name the line that should send an RPC, to end a sentence which says that no server sent it."""
+def unsent(trial: TrialIndex, method: str, first: str = "") -> str:
+    """Name the line that should send an RPC, to end a sentence which says that no server sent it.
+
+    `first` is a question to ask before.
+    """
     lines = trial.source.calls(method)
-    return f": is the Call at {lines[0]} reached?{hidden_errors(trial)}" if lines else f'; no line has "Raft.{method}"'
+    if not lines:
+        return f'; no line has "Raft.{method}"'
+    return f": {first}is the Call at {lines[0]} reached?{hidden_errors(trial)}"
 
 
 def hidden_errors(trial: TrialIndex) -> str:

@@ -20,7 +20,10 @@ def no_candidates(trial: TrialIndex) -> Iterator[str]:
     if trial.has_other_methods:
         return  # RequestVote may have another name
     if trial.end >= ELECTION_TIMEOUT and not any(trial.calls_of("vote")):
-        yield f"no server ever sent RequestVote in {trial.end:.1f} s{unsent(trial, 'RequestVote')}"
+        question = unsent(
+            trial, "RequestVote", first="does Make start a thread that notices the election timeout, and "
+        )
+        yield f"no server ever sent RequestVote in {trial.end:.1f} s{question}"
 
 
 def election_in_term_0(trial: TrialIndex) -> Iterator[str]:
@@ -34,22 +37,71 @@ def election_in_term_0(trial: TrialIndex) -> Iterator[str]:
 
 def no_votes_granted(trial: TrialIndex) -> Iterator[str]:
     """From some time to the end of the trial, all replies to RequestVote refused, though most had no reason to."""
-    replies = [c for c in trial.calls_of("vote") if c.yes is not None and c.delivered and c.sent.to != c.sent.server]
-    last_vote = max((number for number, call in enumerate(replies) if call.yes), default=-1)
-    refused = replies[last_vote + 1 :]
+    refused = _last_refusals(trial)
     if len(refused) < 10 or len({c.sent.to for c in refused}) < trial.n // 2 + 1:
         return
     if trial.end - answered_at(refused[0]) < ELECTION_TIMEOUT:
         return
-    candidates = {(c.sent.server, c.term) for c in trial.calls_of("vote")}  # they voted for themselves
-    justified = sum(c.reply_term > (c.term or 0) or (c.sent.to, c.term) in candidates for c in refused)
-    if 2 * justified > len(refused):
+    voted = {(c.sent.server, c.term) for c in trial.calls_of("vote")}  # for themselves
+    voted |= {(c.sent.to, c.term) for c in trial.calls_of("vote") if c.answer.votegranted}
+    free = [c for c in refused if c.reply_term <= (c.term or 0) and (c.sent.to, c.term) not in voted]
+    newest = _newest_entries(trial)
+    if 2 * sum(not _may_be_behind(call, newest) for call in free) < len(refused):
         return
     empty = "" if trial.started or trial.leaders() else ", although all logs were still empty"
     yield (
         f"none of {len(refused)} replies to RequestVote granted a vote, from {answered_at(refused[0]):.3f} s to the "
         f"end at {trial.end:.1f} s{empty}: see {trial.handler('vote')}"
         f"{_voted_before(trial, refused)}"
+    )
+
+
+def _last_refusals(trial: TrialIndex) -> list[Call]:
+    """The RequestVotes that were refused after the last one that was granted."""
+    replies = [c for c in trial.calls_of("vote") if c.yes is not None and c.delivered and c.sent.to != c.sent.server]
+    last_vote = max((number for number, call in enumerate(replies) if call.yes), default=-1)
+    return replies[last_vote + 1 :]
+
+
+def _newest_entries(trial: TrialIndex) -> dict[int, tuple[int, int]]:
+    """By server: the term and index of the newest entry that its log may contain. An empty log has no such entry."""
+    found: dict[int, list[tuple[int, int]]] = defaultdict(list)
+    for took in trial.accepted:
+        found[took.server].append((took.term or 0, took.index or 0))
+    for call in (c for c in trial.calls.values() if c.entries or c.kind == "install"):
+        term = next((term for index, term, _ in trial.entries(call) if index == call.last), None) or call.term or 0
+        for server in (call.sent.server, call.sent.to) if call.began else (call.sent.server,):
+            found[server].append((term, call.message.lastincludedindex or call.last))
+    if found and not trial.has_field("append", "entries"):  # then any log may contain any entry
+        return dict.fromkeys(trial.servers, max(map(max, found.values())))
+    return {server: max(entries) for server, entries in found.items()}
+
+
+def _may_be_behind(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
+    """Whether the log of a candidate may be older than its voter's."""
+    last = request.message.lastlogterm or 0, request.message.lastlogindex or 0
+    return request.sent.to in newest and last < newest[request.sent.to]
+
+
+def voters_never_stand(trial: TrialIndex) -> Iterator[str]:
+    """Connected servers refused older logs to the end of the trial, heard no leader, and did not ask for votes."""
+    refused = _last_refusals(trial)
+    if not refused or trial.has_other_methods:
+        return
+    of_leaders = (began.time for _, began in trial.received("append", "install"))
+    since = max([answered_at(refused[0]), *of_leaders])
+    newest = _newest_entries(trial)
+    voters = {c.sent.to for c in refused if c.sent.time > since and _may_be_behind(c, newest)}
+    voters -= {c.sent.server for c in trial.calls.values() if c.sent.time > since}
+    silent = {server for server in voters if trial.servers[server].was_connected(since, trial.end)}
+    if not silent or trial.end - since < 2 * ELECTION_TIMEOUT:
+        return
+    question = f"does {trial.handler('vote')} reset the election timer only when it grants the vote?"
+    if silent <= {server for server, _, _ in trial.leaders()}:
+        question = f"does a leader that steps down restart its election timer, and {question}"
+    yield (
+        f"{named(silent)} refused candidates with older logs, heard no leader, and never asked for votes from "
+        f"{since:.3f} s to the end at {trial.end:.1f} s: {question}"
     )
 
 
@@ -119,7 +171,7 @@ def winner_does_not_lead(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {server} had {len(voters)} of {trial.n} votes in term {term} by {last:.3f} s, its own "
                 f"included, and said at {later[0][0]:.3f} s that it does not lead: see how votes are counted after "
-                f"{trial.call_site('vote')}"
+                f"{trial.call_site('vote')}, and whether a server steps down only for a newer term"
             )
 
 
@@ -146,10 +198,13 @@ def heartbeats_do_not_reset_the_timer(trial: TrialIndex) -> Iterator[str]:
     if len(soon) < 3 or len(soon) * 5 < near:
         return
     start, since = soon[0]
+    question = f"does {trial.handler('append')} reset the election timer?"
+    if len(elections) >= 5 and max(since for _, since in elections) < 0.3 * interval:  # timers expire at random times
+        question = "does the thread that starts elections wait until the election timeout has passed?"
     yield (
         f"{len(soon)} times a server asked for votes shortly after it had answered AppendEntries, such as server "
         f"{start.server} at {at(start)}, {1000 * since:.0f} ms after it, though they come every "
-        f"{1000 * interval:.0f} ms: does {trial.handler('append')} reset the election timer?"
+        f"{1000 * interval:.0f} ms: {question}"
     )
 
 
@@ -249,3 +304,14 @@ def simultaneous_candidates(trial: TrialIndex) -> Iterator[str]:
                 "each server check its election timer every 10 ms or so, and draw its timeout at random? Servers that "
                 "check it rarely, at the same moments, start elections together"
             )
+
+
+def no_lasting_leader(trial: TrialIndex) -> Iterator[str]:
+    """In the last seconds of the trial, all servers were connected, and no leader lasted or none was elected."""
+    since = trial.end - 4 * ELECTION_TIMEOUT
+    if trial.has_other_methods or not all(known.was_connected(since, trial.end) for known in trial.servers.values()):
+        return
+    terms = {call.term for call in trial.calls_of("append") if call.sent.time > since}
+    if not terms or len(terms) > 5:
+        what = f"they had leaders in {len(terms)} terms" if terms else "none of them sent AppendEntries"
+        yield f"all servers were connected from {since:.1f} s to the end, and {what}: do the tests of part 2A pass?"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labwatch import code_patterns
-from labwatch.causes.common import at, where
+from labwatch.causes.common import answered_at, at, where
 from labwatch.message_fields import FIGURE, SPELT
 from labwatch.trial_index import TrialIndex
 
@@ -32,6 +32,30 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
                 f"{at(took)}, but the server led term {term}"
+            )
+
+
+def start_on_a_follower(trial: TrialIndex) -> Iterator[str]:
+    """Start accepted a command on a server that had never asked for votes, or had followed a leader since."""
+    if trial.n < 2 or trial.has_other_methods or not all(trial.has_field(kind, "term") for kind in ("vote", "append")):
+        return
+    stood: dict[int, int] = {}  # by server: the term in which it last asked for votes
+    followed: dict[int, int] = {}  # by server: the newest term in which it had accepted another server's AppendEntries
+    events = [(call.sent.time, call) for call in trial.calls_of("vote")]
+    events += [(answered_at(c), c) for c in trial.calls_of("append") if c.yes and c.sent.to != c.sent.server]
+    events.sort(key=lambda event: -event[0])
+    for took in trial.accepted:
+        while events and events[-1][0] <= took.time:
+            _, call = events.pop()
+            if call.kind == "vote":
+                stood[call.sent.server] = call.term or 0
+            else:
+                followed[call.sent.to] = max(call.term or 0, followed.get(call.sent.to, 0))
+        server = took.server
+        if took.leads and (server not in stood or stood[server] < followed.get(server, 0) == took.term):
+            yield (
+                f"Start{where(trial.source.head('Start'))} of server {server} accepted a command at {at(took)}, "
+                f"though the server had not asked for votes in term {took.term}: only a leader may accept commands"
             )
 
 
@@ -92,8 +116,12 @@ def unknown_names(trial: TrialIndex) -> Iterator[str]:
 
 
 def reused_reply(trial: TrialIndex) -> Iterator[str]:
-    """labgob decoded a reply into an object that already held values."""
-    for complaint in trial.evidence.complaints:
+    """labgob decoded a reply into an object that already held values.
+
+    A reply of AppendEntries comes first if a follower has refused, because an old Success hides the refusal.
+    """
+    refusing = {call.sent.request.reply_type.__name__ for call in trial.calls_of("append") if call.yes is False}
+    for complaint in sorted(trial.evidence.complaints, key=lambda complaint: complaint.cls not in refusing):
         if complaint.kind == "used":
             yield (
                 f"the reply object of the Call at {complaint.line} was used before: {complaint.cls}.{complaint.field} "

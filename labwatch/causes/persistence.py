@@ -7,10 +7,25 @@ from collections.abc import Iterator
 from labwatch.causes.common import where
 from labwatch.trial_index import TrialIndex
 
+END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")
+"""Parts of the errors that labgob, pickle and json raise for empty data."""
+
+
+def decoded_empty_state(trial: TrialIndex) -> Iterator[str]:
+    """A decoder found no data before any server had saved or sent anything."""
+    error = trial.evidence.error
+    if error is None or trial.calls or any(known.saves for known in trial.servers.values()):
+        return
+    if any(text in error.text for text in END_OF_DATA):
+        yield (
+            f"{error.line or 'the solution'} decodes saved data at the first start of a server, when the saved state "
+            "and the snapshot are empty: decode them only if they are not empty"
+        )
+
 
 def nothing_saved(trial: TrialIndex) -> Iterator[str]:
-    """A server was restarted, and no server has ever saved anything."""
-    never = not any(known.saves for known in trial.servers.values())
+    """A server was restarted, and no server has ever saved anything, though one has asked for votes."""
+    never = bool(trial.elections) and not any(known.saves for known in trial.servers.values())
     for server, known in sorted(trial.servers.items()):
         if never and len(known.starts) > 1:
             yield f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything"
@@ -44,7 +59,8 @@ def _describe(trial: TrialIndex, server: int, start: float, before: str, after: 
 
 def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:
     terms = trial.terms[server]
-    before = max((term for time, term, i in terms if i < incarnation and time < start), default=0)
+    crashes = trial.servers[server].crashes  # an instance that was not killed goes on, and cannot save any more
+    before = max((term for time, term, i in terms if i < incarnation and time < crashes.get(i, start)), default=0)
     after = next((term for _, term, i in terms if i == incarnation), before)
     return (f"was in term {before}", f"in term {after}") if after < before else None
 

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import bisect
 import itertools
+import statistics
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from labwatch import code_patterns
 from labwatch import journal as j
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
 from labwatch.causes.leaders import obeyed_older_leader
 from labwatch.trial_index import Call, TrialIndex
+from raft.differences import short_repr
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
+SMALL_STEP = 10  # entries
 
 
 def no_entries_sent(trial: TrialIndex) -> Iterator[str]:
@@ -121,6 +125,31 @@ def entry_of_older_term_waits(trial: TrialIndex) -> Iterator[str]:
     )
 
 
+def entry_added_twice(trial: TrialIndex) -> Iterator[str]:
+    """A follower accepted an entry in two messages, and applied it again at an index where no leader had it."""
+    sent = {(index, repr(command)) for call in trial.calls_of("append") for index, _, command in trial.entries(call)}
+    first: dict[tuple[int, str], int] = {}  # by server and command: the index
+    for index, by_server in sorted(trial.put.items()) if sent and trial.counts_from_one() else ():
+        for server, put in by_server.items():
+            command = repr(put.command)
+            earlier = first.setdefault((server, command), index)
+            if earlier == index or (index, command) in sent or (earlier, command) not in sent:
+                continue
+            if any(took.index == index and _equal(took.command, put.command) for took in trial.accepted):
+                continue
+            came = [
+                began
+                for call, began in trial.received("append")
+                if call.sent.to == server and call.answer.success and (call.previous or 0) < earlier <= call.last
+            ]
+            if len(came) > 1 and came[1].number < put.number:
+                yield (
+                    f"entry {earlier} came twice to server {server}, at {at(came[0])} and {at(came[1])}, and was added "
+                    f"twice: the server applied {short_repr(put.command)} at indices {earlier} and {index}. Does "
+                    f"{trial.handler('append')} skip the entries that its log already has?"
+                )
+
+
 def entry_differs_from_leader(trial: TrialIndex) -> Iterator[str]:
     """A follower applied another command than its leader has at that index.
 
@@ -133,11 +162,14 @@ def entry_differs_from_leader(trial: TrialIndex) -> Iterator[str]:
             others = {other: e for other, e in by_server.items() if not _equal(put.command, e.command)}
             heard = _heard(trial, put) if others else []
             if heard and (leader := heard[-1].sent.server) in others:
-                heard = [c for c in heard if c.sent.server == leader and c.commit >= index]
-                question = _broken_rule(trial, heard, index)
+                heard = [c for c in heard if c.sent.server == leader]
+                # These rules concern entries of older leaders.
+                is_old = any(took.index == index and _equal(took.command, put.command) for took in trial.accepted)
+                question = _broken_rule(trial, heard, index) if is_old else ""
                 yield (
-                    f"server {server} applied {put.command!r} at index {index}, at {at(put)}, but its leader, server "
-                    f"{leader}, has {others[leader].command!r} there{question and ': does '}{question}"
+                    f"server {server} applied {short_repr(put.command)} at index {index}, at {at(put)}, but its "
+                    f"leader, server {leader}, has {short_repr(others[leader].command)} there"
+                    f"{question and ': does '}{question}"
                 )
 
 
@@ -154,16 +186,18 @@ def _heard(trial: TrialIndex, put: j.Applied) -> list[Call]:
 
 
 def _broken_rule(trial: TrialIndex, heard: Sequence[Call], index: int) -> str:
-    """The rule that would have given the follower its leader's entry; `heard` said that this entry is committed."""
-    handler, replies = trial.handler("append"), [call.yes for call in heard]
+    """The rule that would have given the follower its leader's entry; `heard` are the messages of that leader."""
+    handler = trial.handler("append")
+    if any(call.answer.success and (call.previous or 0) < index <= call.last for call in heard):
+        return f"{handler} remove the entries that conflict with new ones before it looks at LeaderCommit?"
+    heard = [call for call in heard if call.commit >= index]
+    replies = [call.yes for call in heard]
     if True not in replies:
         return f"{handler} look at LeaderCommit only after the logs agree?" if False in replies else ""
     call = heard[replies.index(True)]
     if (call.previous or 0) >= index:
         return f"{handler} compare the term of the entry at PrevLogIndex, in messages without entries too?"
-    if call.last < index:
-        return f"{handler} commit no further than the last entry that a message compares or brings?"
-    return f"{handler} remove the entries that conflict with new ones before it looks at LeaderCommit?"
+    return f"{handler} commit no further than the last entry that a message compares or brings?"
 
 
 def committed_too_early(trial: TrialIndex) -> Iterator[str]:
@@ -180,7 +214,18 @@ def committed_too_early(trial: TrialIndex) -> Iterator[str]:
         heard = [(number, call.commit) for number, call in received if call.sent.to == server]
         for index, put in sorted((i, by_server[server]) for i, by_server in trial.put.items() if server in by_server):
             most = max((commit for number, commit in heard if number < put.number), default=0)
-            if index > most:
+            if index <= most:
+                continue
+            installs = (
+                c for c, began in trial.received("install") if c.sent.to == server and began.number < put.number
+            )
+            if install := next((c for c in installs if (c.message.lastincludedindex or 0) >= index), None):
+                yield (
+                    f"server {server} received a snapshot up to index {install.message.lastincludedindex} at "
+                    f"{at(install.began)}, and put entry {index} on applyCh in its place: does "
+                    f"{trial.handler('install')} pass the snapshot to the thread that applies, and is it put first?"
+                )
+            else:
                 yield (
                     f"server {server} applied index {index} at {at(put)}, but no leader had sent it a LeaderCommit "
                     f"above {most}: does {trial.handler('append')} wait for that?"
@@ -211,25 +256,61 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[str]:
                 last[server] = max(last[server], call.last)
 
 
-def one_index_back_each_time(trial: TrialIndex) -> Iterator[str]:
-    """A follower refused many times in a row, and the leader's PrevLogIndex decreased by one each time."""
+def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
+    """A follower refused many times in a row, and the leader's PrevLogIndex decreased by a small step each time.
+
+    If the refusals say more than the paper's, short terms may explain small steps. Then the steps must be equal.
+    """
     for calls in by_link(trial.calls_of("append")):
-        steps: list[Call] = []
+        refused: list[Call] = []  # with decreasing PrevLogIndex
         for call in calls:
-            if not call.log_differs or call.previous is None:
+            if call.yes:
+                refused.clear()
+            if not call.log_differs or call.previous is None or (refused and call.previous == refused[-1].previous):
                 continue
-            if steps and call.previous == steps[-1].previous:
+            if refused and call.previous > (refused[-1].previous or 0):
+                refused.clear()
+            refused.append(call)
+            last = refused[-MANY_REFUSALS:]
+            steps = [(a.previous or 0) - (b.previous or 0) for a, b in itertools.pairwise(last)]
+            if len(last) < MANY_REFUSALS or statistics.median(steps) > SMALL_STEP:
                 continue
-            if steps and call.previous + 1 != steps[-1].previous:
-                steps.clear()
-            steps.append(call)
-            if len(steps) == MANY_REFUSALS:
+            if len(set(steps)) == 1 or not any(refusal.answer.says_more for refusal in last):
                 yield (
-                    f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(steps)} times in a "
-                    f"row, from {at(steps[0].sent)} to {at(call.sent)}, with PrevLogIndex {steps[0].previous}, "
-                    f"{steps[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
+                    f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
+                    f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
+                    f"{last[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
                     "go back (the end of section 5.3)"
                 )
+                break
+
+
+def next_index_below_1(trial: TrialIndex) -> Iterator[str]:
+    """After a refusal, a leader went back beyond the beginning of its log, where the trial's first leader began.
+
+    The leader either sent such a PrevLogIndex, or died of an IndexError after a line of its source had gone so far.
+    """
+    first = next((call.previous for call in trial.calls_of("append")), None)
+    if first is None or trial.counts_from_snapshots:
+        return
+    line, step = next(code_patterns.unbounded_decrements(trial.source), (None, 0))
+    advice = f"nextIndex must not fall below {first + 1}"
+    refusals = []
+    for calls in by_link(trial.calls_of("append")):
+        refusals += [call for call in calls if call.log_differs]
+        refused = min((answered_at(call) for call in calls if call.log_differs), default=trial.end)
+        for call in calls:
+            if call.sent.time >= refused and call.previous is not None and call.previous < min(first, 0):
+                yield (
+                    f"server {call.sent.server} sent server {call.sent.to} PrevLogIndex {call.previous} at "
+                    f"{at(call.sent)}, after a refusal: {advice}; see {line or trial.call_site('append')}"
+                )
+    last = max(refusals, key=answered_at, default=None)
+    if line and last and (last.previous or 0) - step < first and any("IndexError" in e for e in trial.errors):
+        yield (
+            f"server {last.sent.to} refused PrevLogIndex {last.previous} at {at(last.delivered)}, and {line} "
+            f"subtracts {step} from nextIndex: {advice}"
+        )
 
 
 def removed_accepted_entries(trial: TrialIndex) -> Iterator[str]:

@@ -1,8 +1,8 @@
 """Count how many failures get a correct diagnosis: `python tests/harness/staff/check_causes.py [PATH ...]`.
 
-Each PATH is a Raft, or a folder of them; without any, the gallery (`broken/`, `broken_services/`), `student_mistakes/`
-and the correct Rafts (`styles/`, `right/`) are run, in virtual time. The last paragraph of a broken Raft's docstring
-says what to expect:
+Each PATH is a Raft, a key/value service, or a folder of them; without any, the gallery (`broken/`, `broken_services/`),
+`student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
+last paragraph of a broken solution's docstring (in `server.py`, if a service is a folder) says what to expect:
 
     Caught by: TestReElection2A: expected no leader    the tests that fail; `Test: TestReElection2A` does, too
     Cause: does AppendEntries reset the election timer  a part of a correct diagnosis; there may be several such lines
@@ -19,7 +19,7 @@ import re
 import sys
 import warnings
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
@@ -35,8 +35,9 @@ from labrun.rule_check import RuleCheck  # noqa: E402
 from labrun.service import find_service, is_service_test  # noqa: E402
 from labrun.virtual_time import VirtualTrial  # noqa: E402
 
-FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right")
+FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
+TESTS_OF_PASSING_SERVICES = ("TestOnePartition3A", "TestSnapshotUnreliableRecoverConcurrentPartition3B")
 
 
 class Diagnosed(NamedTuple):
@@ -52,24 +53,32 @@ class Raft(NamedTuple):
     expected: tuple[str, ...]  # texts of correct diagnoses, without numbers; () for a correct Raft
 
 
-def diagnose(raft: Path, test: str, seed: int) -> Diagnosed:
-    """Run a test in virtual time, and look for causes even if it has passed."""
-    service = find_service(str(raft), Path()) if is_service_test(test) else None
-    found = solution.find("raft/raft.py" if service else str(raft), REPOSITORY)
+def is_service(path: Path) -> bool:
+    return "StartKVServer" in path.read_text()
+
+
+def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Diagnosed:
+    """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
+
+    In lab 3, the other half is the reference.
+    """
+    raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
+    service = find_service(kvraft, REPOSITORY) if is_service_test(test) else None
+    found = solution.find(raft, REPOSITORY)
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
     trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True, service=service)
-    message = ""
+    message, error = "", None
     with warnings.catch_warnings(record=True) as seen:
         warnings.simplefilter("always")
         try:
             trial.run()
         except Exception as e:
-            message = message_of(e) or repr(e)
-    if trial.journal is None:
+            message, error = message_of(e) or repr(e), e
+    if trial.journal is None or not (message or if_passed):
         return Diagnosed(message, ())
     assert not trial.journal.failures, trial.journal.failures
     rules = RuleCheck.afterwards(trial.journal, test, virtual=True)
-    return Diagnosed(message, causes_of(trial, seen, rules.broken if rules else []))
+    return Diagnosed(message, causes_of(trial, seen, rules.broken if rules else [], error))
 
 
 def read(path: Path) -> Raft:
@@ -102,8 +111,17 @@ def _run(job: tuple[Raft, str, int]) -> tuple[Raft, str, int, Diagnosed]:
 
 def _rafts(paths: list[Path]) -> Iterator[Raft]:
     for path in paths:
-        files = sorted(path.glob("[!_]*.py")) if path.is_dir() else [path]
+        files = sorted([*path.glob("[!_]*.py"), *path.glob("*/server.py")]) if path.is_dir() else [path]
+        files = [path / "server.py"] if path / "server.py" in files else files
         yield from (read(file) for file in files if "\nCaught by: nothing\n" not in file.read_text())
+
+
+def _tests(raft: Raft, whole_parts: bool) -> Sequence[str]:
+    tests = raft.tests or (TESTS_OF_PASSING_SERVICES if is_service(raft.path) else TESTS_OF_PASSING_RAFTS)
+    if not whole_parts:
+        return tests
+    files = sorted({REPOSITORY / f"tests/test_{test[-2:].lower()}.py" for test in tests})
+    return [test for file in files for test in re.findall(r"^def (Test\w+)", file.read_text(), re.MULTILINE)]
 
 
 def main() -> int:
@@ -112,12 +130,13 @@ def main() -> int:
     parser.add_argument("--trials", type=int, default=3, help="trials of each test (default: 3)")
     parser.add_argument("--seed", type=int, default=0, help="the first trial's seed (default: 0)")
     parser.add_argument("--jobs", type=int, default=2, help="processes (default: 2)")
+    parser.add_argument("--whole-parts", action="store_true", help="run all tests of the parts that a docstring names")
     parser.add_argument("-v", action="store_true", help="print every diagnosis")
     options = parser.parse_args()
     jobs = [
         (raft, test, seed)
         for raft in _rafts(options.paths)
-        for test in raft.tests or TESTS_OF_PASSING_RAFTS
+        for test in _tests(raft, options.whole_parts)
         for seed in range(options.seed, options.seed + options.trials)
     ]
     total: Counter[str] = Counter()
@@ -126,7 +145,7 @@ def main() -> int:
             judged = verdict(raft, found)
             total[judged] += 1
             if judged == "wrong" or (options.v and judged):
-                print(f"{judged}: {raft.path.name} {test} --seed {seed}: {found.message}")
+                print(f"{judged}: {raft.path.parent.name}/{raft.path.name} {test} --seed {seed}: {found.message}")
                 for cause in found.causes:
                     print(f"    {'' if _matches(raft, cause) else 'WRONG '}{cause}")
     print(f"{total['correct']} failures have a correct diagnosis, {total['wrong']} a wrong one, {total['none']} none")

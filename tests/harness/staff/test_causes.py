@@ -5,20 +5,27 @@ from __future__ import annotations
 import json
 import re
 import threading
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
-from check_causes import Diagnosed, Raft, diagnose, read, verdict
+from check_causes import Diagnosed, diagnose, read, verdict
 from conftest import REPOSITORY, VARIANT, Lab
 from labrun.standstills import is_standstill
+from labwatch import Broken
 from labwatch.causes import likely
 from labwatch.causes.applying import applied_out_of_order
-from labwatch.causes.elections import heartbeats_do_not_reset_the_timer
+from labwatch.causes.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
 from labwatch.causes.leaders import obeyed_older_leader
 from labwatch.causes.pitfalls import late_binding
-from labwatch.causes.replication import everything_refused, lost_call_taken_for_refusal, one_index_back_each_time
-from labwatch.source import Source
+from labwatch.causes.replication import (
+    backs_up_in_small_steps,
+    everything_refused,
+    lost_call_taken_for_refusal,
+    next_index_below_1,
+)
+from labwatch.source import Complaint, Line, Source
 from labwatch.trial_index import Evidence, TrialIndex
 from observed_trial import observe_trial
 from raft.api import ApplyMsg
@@ -28,7 +35,7 @@ from test_raft_rules import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, a
 
 def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
     """Return the first failure of a solution in virtual time, with its likely causes."""
-    found = (diagnose(raft, test, seed) for seed in range(seeds))
+    found = (diagnose(raft, test, seed, if_passed=False) for seed in range(seeds))
     return next(trial for trial in found if trial.message)
 
 
@@ -76,28 +83,7 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
     assert any(re.search(said, cause) for cause in found.causes), found
 
 
-# --- the gallery and student mistakes ---------------------------------------------------------------------------------
-
-BROKEN_SOLUTIONS = [
-    raft
-    for folder in ("broken", "broken_services", "student_mistakes")
-    for path in sorted((Path(__file__).parent / folder).glob("[!_]*.py"))
-    if (raft := read(path)).tests
-    and raft.expected
-    and raft.tests[0] not in ("TestFigure8Unreliable2C", "TestBackup2B", "TestPersistPartitionUnreliable3A")  # slow
-    and path.stem != "does_not_save_an_installed_snapshot"  # only recognised if its snapshots differ in size
-]
-
-
-@pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("raft", BROKEN_SOLUTIONS, ids=lambda raft: raft.path.stem)
-def test_broken_solution_gets_the_diagnosis_in_its_docstring(raft: Raft) -> None:
-    trials = (diagnose(raft.path, raft.tests[0], seed) for seed in range(12))
-    verdicts = []
-    while "correct" not in verdicts:
-        trial = next(trials)
-        verdicts.append(verdict(raft, trial))
-        assert verdicts[-1] != "wrong", trial
+# --- check_causes, and student mistakes -------------------------------------------------------------------------------
 
 
 def test_path_of_a_diagnosed_raft_may_be_relative(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -106,6 +92,7 @@ def test_path_of_a_diagnosed_raft_may_be_relative(tmp_path: Path, monkeypatch: p
     assert diagnose(read(Path("myraft.py")).path, "TestInitialElection2A", seed=0) == Diagnosed("", ())
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFailAgree2B", "TestRejoin2B", "TestPersist12C"])
 def test_delayed_heartbeats_are_not_diagnosed_as_wrong_timeouts(test: str) -> None:
     """While all workers of its pool wait, a leader sends heartbeats as rarely as with wrong timeouts."""
@@ -170,6 +157,24 @@ VARIANTS = {
         "TestInitialElection2A",
         r"myraft.py:\d+, in Raft.askForVote, while it holds mu of server \d",
     ),
+    "reads an empty state": (
+        "    def readPersist(self):\n        labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)\n",
+        "TestPersist12C",
+        r"^myraft.py:10 decodes saved data at the first start of a server, when the saved state and the snapshot are empty",
+    ),
+    "adds entries twice": (
+        "    def AppendEntries(self, args, reply):\n        known = args.Entries and args.PrevLogIndex < self.lastIndex()\n"
+        "        super().AppendEntries(args, reply)\n        if known:\n            self.setFrom(self.lastIndex() + 1, args.Entries)\n"
+        "    def Start(self, command):\n        answer = super().Start(command)\n        with self.mu:\n"
+        "            answer[2] and self.broadcast()\n        return answer\n",
+        "TestRPCBytes2B",
+        r"^entry \d+ came twice to server \d, .{0,150} Does AppendEntries \(myraft.py:9\) skip the entries that its log already has\?$",
+    ),
+    "Start on a follower": (
+        "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
+        "TestFailAgree2B",
+        r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
+    ),
     "sends no entries": (
         "    def entriesFrom(self, index):\n        return []\n",
         "TestBasicAgree2B",
@@ -199,7 +204,13 @@ def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: s
 
 
 @pytest.mark.parametrize(
-    "test", ["TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestSnapshotInstallCrash2D"]
+    "test",
+    [
+        "TestReElection2A",
+        "TestUnreliableAgree2C",
+        pytest.param("TestBackup2B", marks=pytest.mark.release),
+        pytest.param("TestSnapshotInstallCrash2D", marks=pytest.mark.release),
+    ],
 )
 @pytest.mark.parametrize(
     "raft", [REPOSITORY / "raft/raft.py", *sorted(STYLES.glob("*.py"))], ids=lambda raft: raft.stem
@@ -419,8 +430,86 @@ def test_refusals_of_an_old_leader_say_nothing_about_the_log(how: str) -> None:
         for _ in range(5 if previous == 0 else 1):
             trial.call(0, 1, appending(0, 1, previous), PlainReply(1, False), saves=False)
     index = TrialIndex(Evidence(trial.journal, Source([])))
-    assert len(list(one_index_back_each_time(index))) == (not how)
+    assert len(list(backs_up_in_small_steps(index))) == (not how)
     assert len(list(everything_refused(index))) == (not how)
+
+
+def refusing(previous: Iterable[int], errors: Iterable[str] = (), source: Iterable[Path] = ()) -> TrialIndex:
+    """Return a trial in which a follower accepts a heartbeat, and then refuses each of these PrevLogIndex."""
+    trial = FakeTrial()
+    trial.append(0, 1, 1)
+    for index in previous:
+        trial.call(0, 1, appending(0, 1, index), PlainReply(1, False), saves=False)
+    for error in errors:
+        trial.journal.died(0, "replicator", error, "")
+    return TrialIndex(Evidence(trial.journal, Source(source)))
+
+
+@pytest.mark.parametrize(
+    ("previous", "is_slow"),
+    [
+        (range(100, 80, -2), True),
+        (range(100, 0, -10), True),
+        ([100, 98, 94, 92, 90, 84, 82, 80, 76, 74], True),  # several Calls are under way
+        ([2000 - 2**k for k in range(10)], False),
+        (range(100, 82, -2), False),
+    ],
+)
+def test_any_small_step_back_is_too_slow(previous: Iterable[int], is_slow: bool) -> None:
+    assert any(backs_up_in_small_steps(refusing(previous))) is is_slow
+
+
+def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
+    (said,) = next_index_below_1(refusing([6, -4]))
+    assert said.startswith("server 0 sent server 1 PrevLogIndex -4 at ")
+    assert not any(next_index_below_1(refusing([6, 0])))
+
+
+@pytest.mark.parametrize(
+    ("bound", "previous", "found"), [("", 6, True), ("", 16, False), ("    nextIndex[i] = 1\n", 6, False)]
+)
+def test_index_error_after_a_step_back_names_the_line(tmp_path: Path, bound: str, previous: int, found: bool) -> None:
+    (tmp_path / "a.py").write_text(f"def back(nextIndex, i):\n    nextIndex[i] -= 10\n{bound}")
+    said = list(next_index_below_1(refusing([previous], ["IndexError: list index"], [tmp_path / "a.py"])))
+    assert ["a.py:2 subtracts 10 from nextIndex" in text for text in said] == [True] * found
+
+
+@pytest.mark.parametrize("is_behind", [True, False])
+def test_question_about_request_vote_needs_a_wrong_refusal(is_behind: bool) -> None:
+    """Servers 1 and 2 have an entry, refuse server 0 again and again, and never ask for votes."""
+    trial = FakeTrial()
+    for server in range(3):
+        trial.journal.connected(server, True)
+    trial.append(1, 2, 1, entries="1a")
+    for term in range(2, 60):
+        last = 0 if is_behind else 1
+        for voter in (1, 2):
+            trial.call(0, voter, RequestVoteArgs(term, 0, last, last), RequestVoteReply(term, False))
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    assert any(no_votes_granted(index)) is not is_behind
+    assert [said[:51] for said in voters_never_stand(index)] == [
+        "servers 1 and 2 refused candidates with older logs,"
+    ] * is_behind
+
+
+def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
+    evidence = refusing([1]).evidence
+    evidence.complaints = [
+        Complaint("used", cls, "Term", Line("a.py", 1)) for cls in ("RequestVoteReply", "PlainReply")
+    ]
+    evidence.broken = [Broken("commits too early", "LeaderCommit 7", 1.0, (1, 2))]
+    reused, rule = likely(evidence)
+    assert "PlainReply.Term already held a value" in reused
+    assert rule.startswith("the paper forbids this")
+
+
+def test_minority_of_a_partition_is_not_connected() -> None:
+    trial = FakeTrial()
+    trial.journal.noted("partition [0, 2] from [1]")
+    for server in range(3):
+        trial.journal.connected(server, True)
+    servers = TrialIndex(Evidence(trial.journal, Source([]))).servers
+    assert [servers[server].was_connected(1.0, 2.0) for server in range(3)] == [True, False, True]
 
 
 @pytest.mark.parametrize("is_old", [True, False])
@@ -571,12 +660,12 @@ real_time.noted_standstills = stopped
 
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
-from labwatch import causes
+from labwatch.causes import lab2
 
 def diagnose(trial):
     raise KeyError("term 7")
 
-causes.DEFECTS = (diagnose,)
+lab2.DEFECTS = (diagnose,)
 """
     result = run_with_plugin(lab, plugin, "--sim")
     error = "unknown, because the diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"

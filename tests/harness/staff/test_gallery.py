@@ -1,26 +1,27 @@
-"""Tests of the gallery: each broken Raft has a complete docstring, and is caught as it says."""
+"""Tests of the gallery: each broken solution has a complete docstring, and is caught and explained as it says."""
 
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 import pytest
 
+from check_causes import Raft, diagnose, read, verdict
 from conftest import REPOSITORY
 from labgrade import gallery
 from labgrade.__main__ import main
 from labgrade.gallery import Bug, _contradiction, bugs
 from labgrade.policy import GradingError
-from labrun import solution
-from labrun.record import Record, message_of
-from labrun.virtual_time import VirtualTrial
+from labrun.record import Record
 
 SEEDS = 4
 MOST_SEEDS = 40  # for bugs that are rarely caught
 GALLERY = bugs()
-OF_LAB_2 = [bug for bug in GALLERY if bug.part.startswith("2")]  # test_kvraft.py runs the broken services
+RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot")  # too few trials show the cause
+SLOW_TESTS = ("TestFigure8", "TestBackup", "TestPersistPartition", "TestSnapshotUnreliable", "TestSnapshotRecover")
 
 
 def test_gallery_is_large_enough() -> None:
@@ -35,23 +36,35 @@ def test_tests_named_in_gallery_docstrings_exist(bug: Bug) -> None:
         assert test.endswith(bug.part)
 
 
+def broken_solutions() -> Iterator[Any]:
+    """Generate the solutions that a test catches, each with its entry in the gallery. Student mistakes have none."""
+    entries = {bug.path.resolve(): bug for bug in GALLERY}
+    for path in [*entries, *sorted((Path(__file__).parent / "student_mistakes").glob("[!_]*.py"))]:
+        if (solution := read(path)).tests:
+            is_slow = solution.tests[0].startswith(SLOW_TESTS)
+            yield pytest.param(solution, entries.get(path), id=path.stem, marks=[pytest.mark.release] * is_slow)
+
+
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("bug", [bug for bug in OF_LAB_2 if bug.caught_by], ids=lambda bug: bug.name)
-def test_broken_raft_is_caught_as_its_docstring_says(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("solution", "bug"), broken_solutions())
+def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
+    solution: Raft, bug: Bug | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """In virtual time, the same seeds always give the same failures."""
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
-    file = REPOSITORY / f"tests/test_{bug.part.lower()}.py"
-    needed = max(1, int(bug.rate * SEEDS))
-    caught = 0
-    for seed in range(SEEDS if bug.rate >= 0.5 else MOST_SEEDS):
-        trial = VirtualTrial(solution.find(str(bug.path), Path()), file, bug.test, seed, lambda line: None)
-        try:
-            trial.run()
-        except BaseException as e:
-            caught += bug.is_caught(message_of(e))
-        if caught == needed:
+    is_frequent = bug is not None and bug.rate >= 0.5 and bug.part.startswith("2")  # a trial of lab 3 takes long
+    to_catch = int(bug.rate * SEEDS) if bug and is_frequent else int(bug is not None)
+    to_explain = bool(solution.expected) and solution.path.stem not in RARELY_EXPLAINED
+    for seed in range(MOST_SEEDS):
+        if is_frequent and seed == SEEDS:
+            assert to_catch <= 0, f"caught too rarely in {SEEDS} trials"
+        trial = diagnose(solution.path, solution.tests[0], seed, if_passed=False)
+        assert verdict(solution, trial) != "wrong", (seed, trial)
+        to_catch -= bool(bug and bug.is_caught(trial.message))
+        to_explain &= verdict(solution, trial) != "correct"
+        if to_catch <= 0 and not to_explain:
             return
-    pytest.fail(f"caught {caught} times, not {needed}")
+    pytest.fail("never explained" if to_explain else "caught too rarely")
 
 
 GOOD = '''"""It is broken.

@@ -1,19 +1,16 @@
-"""Tests of lab 3: correct services pass, also on other Rafts, and every broken service is caught."""
+"""Tests of lab 3: correct services pass, also on other Rafts. test_gallery.py runs the broken services."""
 
 from __future__ import annotations
 
 import functools
 import re
-import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from conftest import Lab
-from kvraft.history import Operation
-from labgrade.gallery import Bug, bugs
 from labgrade.paths import GALLERY
 from labrun import HOME, TESTS, solution
 from labrun.hunt.execute import Target
@@ -21,10 +18,8 @@ from labrun.hunt.search import Hunt
 from labrun.isolated import run as isolated_run
 from labrun.isolated.run import IsolatedTrial
 from labrun.options import Amount
-from labrun.record import message_of
 from labrun.service import find_service
 from labrun.virtual_time import RaceFound, VirtualTrial
-from labwatch.causes import service as diagnoses
 
 SERVICES = GALLERY.with_name("broken_services")
 STYLES = GALLERY.with_name("styles")
@@ -52,13 +47,29 @@ def run(
     return lines
 
 
-@pytest.mark.parametrize("test", NAMES)
+def for_release(names: Iterable[str], *quick: str) -> list[Any]:
+    """Return parameters, all of which have the mark `release` except those in `quick`."""
+    return [pytest.param(name, marks=[pytest.mark.release] * (name not in quick)) for name in names]
+
+
+@pytest.mark.parametrize(
+    "test",
+    for_release(
+        NAMES,
+        "TestSpeed3A",
+        "TestOnePartition3A",
+        "TestPersistPartitionUnreliable3A",
+        "TestSnapshotRPC3B",
+        "TestSnapshotSize3B",
+    ),
+)
 def test_reference_service_passes(test: str) -> None:
     lines = run(test)
     assert lines[-1].startswith("  ... Passed --")
     assert len(lines) == (6 if test == "TestOnePartition3A" else 2)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("style", ["conditions", "pool"])
 def test_reference_service_passes_on_other_rafts(style: str) -> None:
     run("TestPersistPartitionUnreliable3A", raft=str(STYLES / f"{style}.py"))
@@ -69,7 +80,14 @@ def test_reference_service_passes_on_other_rafts(style: str) -> None:
 )
 @pytest.mark.parametrize(
     "test",
-    ["TestOnePartition3A", "TestPersistPartitionUnreliable3A", "TestSnapshotUnreliableRecoverConcurrentPartition3B"],
+    for_release(
+        [
+            "TestOnePartition3A",
+            "TestPersistPartitionUnreliable3A",
+            "TestSnapshotUnreliableRecoverConcurrentPartition3B",
+        ],
+        "TestOnePartition3A",
+    ),
 )
 @pytest.mark.filterwarnings("error")
 def test_services_in_other_styles_pass(service: Path, test: str) -> None:
@@ -86,7 +104,9 @@ def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
 # --- isolated servers and clerks ---
 
 
-@pytest.mark.parametrize("test", ["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"])
+@pytest.mark.parametrize(
+    "test", for_release(["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"], "TestSnapshotRPC3B")
+)
 def test_reference_service_passes_in_processes(test: str) -> None:
     """In TestPersistOneClient3A, all servers crash at the same time."""
     assert run(test, kind=IsolatedTrial)[-1].startswith("  ... Passed --")
@@ -138,37 +158,6 @@ def test_failure_in_a_clerk_names_the_clerk(tmp_path: Path, code: str, message: 
 # --- mistakes ---
 
 
-@pytest.mark.parametrize("bug", bugs(SERVICES), ids=lambda bug: bug.name)
-@pytest.mark.filterwarnings("ignore::Warning")
-def test_broken_service_is_caught(bug: Bug) -> None:
-    """The docstring of the service names the test and its message."""
-    messages = []
-    for seed in range(1, 13):
-        try:
-            run(bug.test, seed, str(bug.path))
-        except Exception as e:
-            messages.append(message_of(e))
-            if bug.is_caught(messages[-1]):
-                return
-    pytest.fail(f"{bug.test} does not fail as the docstring says: {messages}")
-
-
-@pytest.mark.parametrize(
-    ("encode", "said"), [(bytes, "no applied entry contains it"), (zlib.compress, "which had returned before")]
-)
-def test_diagnosis_reads_only_commands_that_show_their_values(
-    monkeypatch: pytest.MonkeyPatch, encode: Callable[[bytes], bytes], said: str
-) -> None:
-    """A service may compress its commands. Then the log does not show which operation is missing."""
-    lost = Operation("Append", "0", "x 0 1 y", 0, 3, 4)
-    history = [Operation("Append", "0", "x 0 0 y", 0, 1, 2), lost, Operation("Get", "0", "x 0 0 y", 0, 5, 6)]
-    log = {1: str(encode(b"Append 0 x 0 0 y")), 2: str(encode(b"Get 0"))}
-    monkeypatch.setattr(diagnoses, "_applied_commands", lambda trial: log)
-    trial = SimpleNamespace(evidence=SimpleNamespace(broken=[], history=history), errors=[])
-    found = list(diagnoses.contradicted_get(trial))
-    assert said in found[0]
-
-
 HANGS = """
 import time
 import kvraft.client as base
@@ -216,13 +205,13 @@ def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["*has not returned", "*; its threads are", "*server * in KVServer.commit, *"])
 
 
-def test_causes_without_the_log_name_two_operations(lab: Lab) -> None:
-    """With --isolate, the harness does not see the messages between servers."""
+def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> None:
     service = SERVICES / "executes_repeated_operations.py"
     args = "-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--isolate", "--seed", 1, "--service", service
-    lab.run(*args).stdout.fnmatch_lines(["*likely causes*", "client * shows the value of * more than once*"])
+    lab.run(*args).stdout.fnmatch_lines(["*likely causes*", "*client ?'s Append('k', *executed twice*"])
 
 
+@pytest.mark.release
 def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MOST_RUNS", 10)
     service = find_service(str(SERVICES / "starts_without_its_snapshot.py"), HOME)

@@ -4,9 +4,9 @@ It keeps the order, and works until part 2D. There the service calls Snapshot be
 waits for the lock, and the lock's owner waits for it.
 
 Part: 2D
+Caught by: TestSnapshotBasic2D: Snapshot has not returned for N s
 Caught by: TestSnapshotBasic2D: Start has not returned for N s
 Rate: 90%
-Cause: every thread is blocked
 Cause: does a thread wait while it holds the lock, such as at applies_with_the_lock_held.py:N?
 """
 

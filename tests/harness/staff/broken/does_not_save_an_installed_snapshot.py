@@ -9,6 +9,7 @@ Caught by: TestSnapshotInstallUnCrash2D: apply error: server N apply out of orde
 Caught by: TestSnapshotInstallCrash2D: apply error: server N apply out of order, expected index N, got N
 Rate: 10%
 Cause: are the log and its snapshot saved together
+Cause: save the snapshot together with the log?
 """
 
 import raft.raft as base

@@ -8,6 +8,7 @@ Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
 Cause: it had last saved at
 Cause: Leader Completeness
+Cause: does it save after every change
 """
 
 import raft.raft as base

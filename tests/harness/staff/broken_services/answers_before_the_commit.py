@@ -5,8 +5,8 @@ A leader may lose its role before the entry is committed. Then the clerk believe
 Part: 3A
 Caught by: TestManyPartitionsOneClient3A: get wrong value
 Rate: 80%
-Cause: though entry N of the log contains it
-Cause: no applied entry contains it
+Cause: Does the handler wait until its own operation comes out of applyCh
+Cause: had no majority, and answered
 """
 
 import kvraft.server as base

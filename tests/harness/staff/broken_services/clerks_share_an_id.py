@@ -5,8 +5,7 @@ The servers take an operation of one clerk for a repeated one of another.
 Part: 3A
 Caught by: TestConcurrent3A: get wrong value
 Rate: 95%
-Cause: though entry N of the log contains it
-Cause: was it the answer to another operation
+Cause: two clerks have the same id
 """
 
 import kvraft.client as base

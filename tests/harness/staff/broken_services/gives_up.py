@@ -5,8 +5,7 @@ During an election no server answers. The operation is lost.
 Part: 3A
 Caught by: TestPersistOneClient3A: N missing element x N N y in Append result
 Rate: 40%
-Cause: no applied entry contains it
-Cause: which had returned before
+Cause: does the clerk retry until a server confirms the operation?
 """
 
 import kvraft.client as base

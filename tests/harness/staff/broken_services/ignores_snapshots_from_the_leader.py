@@ -5,7 +5,7 @@ A server that was cut off for long misses what the snapshot covers.
 Part: 3B
 Caught by: TestSnapshotUnreliableRecoverConcurrentPartition3B: get wrong value
 Rate: 50%
-Cause: though entry N of the log contains it
+Cause: and does the server restore it?
 """
 
 import kvraft.server as base

@@ -5,8 +5,7 @@ An operation counts as repeated if another client is ahead.
 Part: 3A
 Caught by: TestConcurrent3A: get wrong value
 Rate: 95%
-Cause: though entry N of the log contains it
-Cause: was it the answer to another operation
+Cause: skip it, for example as a repeated operation
 """
 
 import kvraft.server as base
@@ -17,10 +16,9 @@ __all__ = ["MakeClerk", "StartKVServer"]
 
 class KVServer(base.KVServer):
     def execute(self, op):
-        client, op.Client = op.Client, 0
-        super().execute(op)
+        super().execute(base.Op(op.Kind, op.Key, op.Value, 0, op.Number))
         with self.applied:
-            self.done[client] = op.Number
+            self.done[op.Client] = op.Number
             self.applied.notify_all()
 
 

@@ -6,6 +6,7 @@ Part: 3A
 Caught by: TestPersistPartitionUnreliableLinearizable3A: history is not linearizable
 Rate: 40%
 Cause: Gets do not pass through the log
+Cause: let Gets pass through the log
 """
 
 import kvraft.server as base

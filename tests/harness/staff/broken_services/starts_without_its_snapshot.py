@@ -5,7 +5,7 @@ Raft only delivers what comes after the snapshot.
 Part: 3B
 Caught by: TestSnapshotRecover3B: N missing element x N N y in Append result
 Rate: 40%
-Cause: though entry N of the log contains it
+Cause: and does the server restore it?
 """
 
 import kvraft.server as base

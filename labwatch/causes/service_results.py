@@ -1,0 +1,340 @@
+"""Diagnoses of a key/value service that gave a wrong result. They assume that its Raft is correct."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from kvraft.contradictions import Contradiction, first_contradiction
+from kvraft.operation import Operation
+from labwatch.causes.common import at, describe_fields
+from labwatch.service_index import Entry, ServiceIndex, fields_of
+from raft.differences import short_repr
+
+KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
+
+
+def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
+    """The test failed because an operation returned whose clerk could reach only servers without a majority."""
+    if not service.trial.failed_with("in minority completed"):
+        return
+    for operation in service.operations:
+        answer = service.answer(operation)
+        if answer is None or operation.returned == math.inf or service.applied_entries(operation):
+            continue
+        yield from _clerk_gave_up(service, operation)
+        if answer.reply is not None and service.trial.servers[answer.server].was_cut_off(answer.sent, answer.ended):
+            advice = "answer only when the operation has come out of applyCh"
+            if operation.kind == "Get" and not service.entries(operation):
+                advice = "a leader that is cut off has old data, so let Gets pass through the log, too"
+            yield f"server {answer.server} had no majority, and answered {operation}: {advice}"
+
+
+def changed_command(service: ServiceIndex) -> Iterator[str]:
+    """A command came out of applyCh with other contents than Start had received, after its leader had applied it."""
+    started = {repr(took.command) for took in service.trial.accepted}
+    for entry in service.log.values():
+        before, first = entry.took.command, entry.applied.get(entry.took.server)
+        for applied in entry.applied.values() if first and repr(first.command) == repr(before) else ():
+            fields = [getattr(command, "fields", None) for command in (before, applied.command)]
+            if (
+                first
+                and applied.number > first.number
+                and repr(applied.command) not in started
+                and fields[0] != fields[1]
+            ):
+                yield (
+                    f"entry {entry.index} was {short_repr(before)} when server {first.server} applied it, and "
+                    f"{short_repr(applied.command)} at server {applied.server}: does the service change a command "
+                    "that has come out of applyCh? Raft's log contains the same object"
+                )
+
+
+def contradicted_get(service: ServiceIndex) -> Iterator[str]:
+    """A Get contradicts a Put or an Append. The Calls of their clerks and the log may say why."""
+    contradiction = first_contradiction(service.evidence.history)
+    if contradiction is None:
+        return
+    yield from changed_command(service)
+    explanations = (
+        _executed_twice,
+        _one_entry_executed_twice,
+        _write_not_committed,
+        _reused_number,
+        _get_answered_early,
+        _repeated_get_has_no_result,
+        _write_had_no_effect,
+    )
+    for explain in explanations if service.shows_operations() else ():
+        yield from explain(service, contradiction)
+    if not service.trial.failed_with(str(contradiction)):
+        yield str(contradiction)
+
+
+def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """The log contains a write twice, and a Get shows both, or shows the second after a Put replaced the first."""
+    write = contradiction.write
+    entries = service.applied_entries(write)
+    if contradiction.kind not in ("repeated", "replaced", "reordered") or len(entries) < 2:
+        return
+    first, last = entries[0], entries[-1]
+    said = f"{write} was executed twice: entries {first.index} and {last.index} of the log contain it"
+    tries = [fields_of(call.args) for call in service.calls(write)]
+    changed = next((fields for fields in tries if fields != tries[0]), None)
+    if changed and str(first.took.command) != str(last.took.command):
+        names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
+        before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
+        yield f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
+    answer = service.answer(contradiction.get)
+    for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
+        for restored in _restored_snapshots(service, server, range(first.index, last.index)):
+            yield (
+                f"{said}, and in between, {restored}. Do servers recognise a repeated operation, and do they restore "
+                "the table for that from the snapshot?"
+            )
+    yield f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once"
+
+
+def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """A Get shows a value twice that the log contains once, and that no earlier phase of the test has written."""
+    write = contradiction.write
+    entries = service.applied_entries(write)
+    equal = [o for o in service.operations if (o.key, o.value) == (write.key, write.value) and o.kind != "Get"]
+    if contradiction.kind != "repeated" or len(entries) != 1 or len(equal) != 1:
+        return
+    question = "do servers share their data, in a global or class variable, or does a handler execute it too?"
+    if any(known.snapshots for known in service.trial.servers.values()):
+        question += " Or does a snapshot contain entries after its index?"
+    yield f"{write} was executed twice, though only entry {entries[0].index} of the log contains it: {question}"
+
+
+def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> Iterator[str]:
+    """Describe each time that a server received a snapshot, or restarted with one, that ends at one of some indices."""
+    known = service.trial.servers[server]
+    received = {
+        call.message.lastincludedindex for call, _ in service.trial.received("install") if call.sent.to == server
+    }
+    for snapshot in known.applied_snapshots:
+        if snapshot.index in indices and snapshot.index in received:
+            yield f"server {server} received a snapshot from the leader (up to index {snapshot.index}, {at(snapshot)})"
+    for time in known.starts[1:]:
+        index = max((snapshot.index for snapshot in known.snapshots if snapshot.time < time), default=0)
+        if index in indices:
+            yield f"server {server} restarted with a snapshot (up to index {index}, {time:.3f} s)"
+
+
+def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """A write returned although no server had applied it, and a later Get lacks its effect."""
+    write = _lost_write(service, contradiction)
+    if write is None or _is_committed(service, write):
+        return
+    yield from _clerk_gave_up(service, write)
+    entries, answer = service.applied_entries(write), service.answer(write)
+    said = f"{write} returned, but no applied entry contains it"
+    if entries:
+        said = f"{write} returned before any server had applied its entry {entries[0].index}"
+    started = [entry for entry in service.entries(write) if answer and entry.took.server == answer.server]
+    if answer and started:
+        yield f"{said}: server {answer.server} answered {_instead_of_waiting(service, started[-1], answer.ended)}"
+    yield from _reused_identity(service, write)
+    if answer:
+        yield (
+            f"{said}: server {answer.server} answered without passing it to Start. Does the server confirm only what "
+            "it has executed, and does the clerk retry until then?"
+        )
+
+
+def _lost_write(service: ServiceIndex, contradiction: Contradiction) -> Operation | None:
+    """The write whose effect the Get lacks: it added a missing value, or should have replaced a value."""
+    get, write, kind = contradiction
+    if kind == "missing":
+        return write
+    puts = (o for o in service.evidence.history if (o.kind, o.key) == ("Put", get.key))
+    between = [put for put in puts if write.returned < put.called and put.returned < get.called]
+    return between[-1] if kind == "replaced" else None
+
+
+def _is_committed(service: ServiceIndex, operation: Operation) -> bool:
+    """Whether a server had applied the operation when it returned."""
+    return any(entry.committed <= operation.returned for entry in service.entries(operation))
+
+
+def _instead_of_waiting(service: ServiceIndex, entry: Entry, answered: float) -> str:
+    """End a sentence about a server that answered at a time (s) when it had not applied the entry."""
+    other = service.trial.put.get(entry.index, {}).get(entry.took.server)
+    if other and other.time <= answered and not entry.applied:
+        return (
+            f"after another command had come out of applyCh at index {entry.index}, which Start had returned. Does the "
+            "handler check that the applied operation is its own?"
+        )
+    return (
+        f"at {answered:.3f} s, before it had applied entry {entry.index}. Does the handler wait until its own "
+        "operation comes out of applyCh, and report an error if it gives up?"
+    )
+
+
+def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+    """An operation returned after no reply, after a reply like those that clerks retry, or after an unusual one."""
+    answer = service.answer(operation)
+    if answer is None:
+        return
+    said = f"{operation} returned, but no applied entry contains it"
+    if service.applied_entries(operation):
+        said = f"{operation} returned without a confirmation"
+    question = "does the clerk retry until a server confirms the operation?"
+    if answer.reply is None:
+        yield f"{said}, and its last Call, to server {answer.server}, returned False: {question}"
+        return
+    status = _status(answer.reply, operation)
+    confirmations, refusals = [], []
+    for other in service.operations:
+        calls = [call for call in service.calls(other) if call.method == answer.method and call.reply is not None]
+        last = service.answer(other)
+        refusals += [_status(call.reply, other) for call in calls if call is not last]
+        confirmations += [
+            _status(call.reply, other) for call in calls if call is last and _is_committed(service, other)
+        ]
+    if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
+        yield f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}: {question}"
+
+
+def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
+    """The strings and flags of a reply, without the result of a Get."""
+    fields = fields_of(reply).items()
+    return {name: value for name, value in fields if type(value) in (str, bool) and value != operation.value}
+
+
+def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """The lost write or the wrong Get looked like a repetition of another operation."""
+    for operation in filter(None, (_lost_write(service, contradiction), contradiction.get)):
+        yield from _reused_identity(service, operation)
+
+
+def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+    """A request of another operation was equal to one of this operation, apart from the kind, key and value.
+
+    A clerk may send Gets without a new number. So Gets count only if the clerks usually number them.
+    """
+    answer = service.answer(operation)
+    identity = _identity(answer.args, operation) if answer else {}
+    if answer is None or not identity:
+        return
+    numbers_gets = _numbers_gets(service)
+    for call in service.evidence.calls:
+        other = call.operation
+        if other is operation or call.sent > answer.ended or _identity(call.args, other) != identity:
+            continue
+        said = f"the requests of {other} and of {operation} both have {describe_fields(identity)}"
+        if "Get" in (other.kind, operation.kind) and not numbers_gets:
+            continue
+        if call.clerk != answer.clerk:
+            yield f"two clerks have the same id, so new operations look like repeated ones: {said}"
+        yield f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}"
+
+
+def _identity(request: bytes, operation: Operation) -> dict[str, Any]:
+    """The fields of a request that can identify it: all but the operation's kind, key and value."""
+    content = {operation.kind, operation.kind.lower(), operation.kind.upper(), operation.key, operation.value}
+    return {
+        name: value
+        for name, value in fields_of(request).items()
+        if type(value) in (int, str) and value not in content and not KIND_FIELD.search(name)
+    }
+
+
+def _numbers_gets(service: ServiceIndex) -> bool:
+    """Whether the first requests of most Gets differ from those of the other operations of their clerks."""
+    firsts = [service.calls(operation)[0] for operation in service.operations]
+    identities = [(call.clerk, str(_identity(call.args, call.operation))) for call in firsts]
+    return 2 * (len(identities) - len(set(identities))) < sum(call.operation.kind == "Get" for call in firsts)
+
+
+def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """A server answered the wrong Get before it had applied this Get, or the write whose effect it lacks."""
+    get, write = contradiction.get, _lost_write(service, contradiction)
+    answer = service.answer(get)
+    if answer is None:
+        return
+    server, reached = answer.server, _last_applied(service, answer.server, answer.ended)
+    if answer.reply is not None and any(entry.index <= reached for entry in service.applied_entries(get)):
+        return
+    yield from _clerk_gave_up(service, get)
+    if started := [entry for entry in service.entries(get) if entry.took.server == server]:
+        when = _instead_of_waiting(service, started[-1], answer.ended)
+        yield f"{get} is wrong, and server {server} answered it {when}"
+    entries = service.applied_entries(write) if write else []
+    has_gets = any(o.kind == "Get" for entry in service.log.values() for o in entry.operations)
+    if entries and not has_gets and _last_applied(service, server, answer.sent) < entries[0].index:
+        yield (
+            f"{get} lacks the effect of {write}: server {server} answered it before it had applied entry "
+            f"{entries[0].index}. Gets do not pass through the log, so a leader that is cut off or new has old data"
+        )
+
+
+def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """A Get that its clerk had to repeat returned nothing, though its server had shown the missing value before."""
+    get, write, kind = contradiction
+    entries, answer = service.applied_entries(get), service.answer(get)
+    if kind != "missing" or get.value or answer is None or not entries or entries[0].committed > answer.sent:
+        return
+    if any(_restored_snapshots(service, answer.server, range(entries[-1].index + 1))):
+        return  # the server may have lost its data there
+    if answer.server in _servers_that_showed(service, write):
+        yield (
+            f"{get} lacks the value of {write}. The clerk had sent this Get again after its entry {entries[0].index} "
+            "was applied: does a server also return the value for a repeated Get?"
+        )
+
+
+def _last_applied(service: ServiceIndex, server: int, time: float) -> int:
+    """The last index that the instance of a server which ran at this time (s) had put on applyCh; 0 if none."""
+    known = service.trial.servers[server]
+    incarnation = sum(start <= time for start in known.starts)
+    indices = [index for when, index in known.applied.get(incarnation, ()) if when <= time]
+    indices += [e.index for e in known.applied_snapshots if e.incarnation == incarnation and e.time <= time]
+    return max(indices, default=0)
+
+
+def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+    """The log contains a write, and the server that answered a later Get does not show its effect."""
+    write, answer = _lost_write(service, contradiction), service.answer(contradiction.get)
+    entries = service.applied_entries(write) if write else []
+    if write is None or not entries or answer is None:
+        return
+    entry, server = entries[0], answer.server
+    said = f"{contradiction.get} lacks the effect of {write}, though entry {entry.index} of the log contains it"
+    reached = _last_applied(service, server, answer.ended)
+    by_server = _servers_that_showed(service, write)
+    if (applied := entry.applied.get(server)) and answer.sent < applied.time and server not in by_server:
+        yield (
+            f"{said}, and server {server} applied that entry only while it handled the Get. Does the handler wait "
+            "until its own operation comes out of applyCh, and read the value only then? Does every server execute it?"
+        )
+    restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
+    if restored:
+        executes = "" if server in by_server or server not in entry.applied else f"did server {server} execute it, "
+        yield (
+            f"{said}, and {restored}: {executes}does the snapshot contain all data up to its index, and does the "
+            "server restore it?"
+        )
+    if server not in by_server and entry.took.server in by_server:
+        yield (
+            f"{said}. Its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
+            "not: does every server execute all that comes out of applyCh?"
+        )
+    skip = f"did server {server} skip it, for example as a repeated operation"
+    if write.kind == "Put" and contradiction.kind == "replaced":
+        yield f"{said}: {skip}, or does a Put keep the old value?"
+    if not contradiction.get.value:
+        yield f"{said}: {skip}, or does the result of the Get not reach its clerk?"
+    yield f"{said}: {skip}, or undo it with a later one?"
+
+
+def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:
+    """The servers that answered a later Get with the value of a write, before a Put replaced it."""
+    later = [o for o in service.operations if o.key == write.key and o.called > write.returned]
+    replaced = min((o.called for o in later if o.kind == "Put"), default=math.inf)
+    gets = (o for o in later if o.kind == "Get" and o.called < replaced and write.value and write.value in o.value)
+    return {answer.server for get in gets if (answer := service.answer(get))}

@@ -1,0 +1,150 @@
+"""An index of a trial of lab 3: the Calls and the log entries that belong to each operation of a clerk.
+
+    service = ServiceIndex(trial, evidence)
+    service.calls(operation)      # to servers, in order
+    service.entries(operation)    # that servers passed to Start for it, in order
+
+A service makes its own commands, so a command is recognised by its words. It belongs to a recent Put or Append whose
+value it contains; otherwise to the waiting request with which it shares most. Clients write the same values again in
+each phase of a test, so only the last operations of each clerk count.
+"""
+
+from __future__ import annotations
+
+import bisect
+import contextlib
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+import labgob
+from labwatch import journal as j
+from labwatch.trial_index import ServiceEvidence, TrialIndex
+
+if TYPE_CHECKING:
+    from kvraft.clerk_calls import ClerkCall
+    from kvraft.operation import Operation
+
+CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
+
+
+@dataclass(eq=False)
+class Entry:
+    """A command that Start accepted."""
+
+    took: j.Took
+    index: int
+    operations: list[Operation]  # several in a batch; none if the command was not recognised
+    applied: dict[int, j.Applied] = field(default_factory=dict)  # by server: when it first came out of its applyCh
+
+    @property
+    def committed(self) -> float:
+        """The time (s) when the first server applied the entry; infinite if none did."""
+        return min((applied.time for applied in self.applied.values()), default=math.inf)
+
+
+class ServiceIndex:
+    """The operations of a trial, with their Calls and log entries."""
+
+    def __init__(self, trial: TrialIndex, evidence: ServiceEvidence) -> None:
+        self.trial = trial
+        self.evidence = evidence
+        self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
+        self._of_clerks: dict[int, list[Operation]] = defaultdict(list)
+        for call in evidence.calls:
+            if id(call.operation) not in self._calls:
+                self._of_clerks[call.clerk].append(call.operation)
+            self._calls[id(call.operation)].append(call)
+        self.operations = [calls[0].operation for calls in self._calls.values()]  # also those outside the history
+        self._values = {o.value: _words(o.value) for o in self.operations if o.kind != "Get" and o.value}
+
+        self._entries: dict[int, list[Entry]] = defaultdict(list)  # by the id of an operation
+        by_index: dict[int, list[Entry]] = defaultdict(list)
+        self._all_entries = [Entry(took, took.index or 0, self._recognise(took)) for took in trial.accepted]
+        for entry in self._all_entries:
+            by_index[entry.index].append(entry)
+            for operation in entry.operations:
+                self._entries[id(operation)].append(entry)
+        self.log: dict[int, Entry] = {}  # the applied entries, by index
+        for index in sorted(trial.put.keys() & by_index.keys()):
+            command = _words(next(iter(trial.put[index].values())).command)
+            entry = max(by_index[index], key=lambda e: (_words(e.took.command) == command, e.took.term or 0))
+            entry.applied, self.log[index] = trial.put[index], entry
+
+    def calls(self, operation: Operation) -> Sequence[ClerkCall]:
+        return self._calls.get(id(operation), ())
+
+    def answer(self, operation: Operation) -> ClerkCall | None:
+        """The last Call that ended before the operation returned."""
+        ended = (call for call in self.calls(operation) if call.ended <= operation.returned and call.ended < math.inf)
+        return max(ended, key=lambda call: call.ended, default=None)
+
+    def entries(self, operation: Operation) -> Sequence[Entry]:
+        return self._entries.get(id(operation), ())
+
+    def applied_entries(self, operation: Operation) -> list[Entry]:
+        return sorted((entry for entry in self.entries(operation) if entry.applied), key=lambda entry: entry.index)
+
+    def shows_operations(self) -> bool:
+        """Whether the log shows which operations it contains, so that an operation which is not found is not there.
+
+        A service may compress its commands, or make batches, of which the journal keeps only the beginning.
+        """
+        if not self._all_entries:  # then no leader can have sent an entry, unless Start was not observed
+            sent = (call.entries for call in self.trial.calls_of("append"))
+            return self.trial.has_field("append", "entries") and not any(sent)
+        counts = [len(entry.operations) for entry in self._all_entries]
+        return max(counts) == 1 and 2 * sum(counts) > len(counts)
+
+    def _recognise(self, took: j.Took) -> list[Operation]:
+        """The operations for which a server passed a command to Start."""
+        command = _words(took.command)
+        writes: dict[str, Operation] = {}  # by value
+        others: list[tuple[float, float, Operation]] = []  # with their similarity, and the time of their request
+        for operations in self._of_clerks.values():
+            end = bisect.bisect(operations, took.time + CLOCK_SKEW, key=lambda operation: operation.called)
+            for operation in operations[max(0, end - 2) : end]:
+                if operation.kind == "Get" or not operation.value:
+                    waiting = (call for call in self.calls(operation) if _waits_during(call, took))
+                    others += [(_similarity(call, command), call.sent, operation) for call in waiting]
+                elif self._values[operation.value] in command and _words(operation.key) in command:
+                    known = writes.get(operation.value, operation)
+                    writes[operation.value] = max(known, operation, key=lambda write: write.called)
+        if writes:
+            return list(writes.values())
+        best = max(others, key=lambda other: other[:2], default=None)
+        return [best[2]] if best and best[0] >= 0.5 else []
+
+
+def fields_of(message: bytes | None) -> dict[str, Any]:
+    """The fields that were sent in a request or reply. Nested ones have names such as "Op.Key"."""
+    with contextlib.suppress(labgob.LabgobError):
+        return dict(_flatten("", labgob.decode_plain(message or b"")))
+    return {}
+
+
+def _flatten(name: str, value: Any) -> Iterator[tuple[str, Any]]:
+    if not isinstance(value, dict):
+        yield name, value
+        return
+    for inner, part in value.items():
+        yield from _flatten(f"{name}.{inner}" if name else str(inner), part)
+
+
+def _words(value: object) -> str:
+    """The words of a value between spaces, so that `in` compares whole words."""
+    return f" {' '.join(re.findall('[0-9a-z]+', str(value).lower()))} "
+
+
+def _waits_during(call: ClerkCall, took: j.Took) -> bool:
+    return call.server == took.server and call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW
+
+
+def _similarity(call: ClerkCall, command: str) -> float:
+    """The share of a request's fields that occur in a command. The journal keeps only the beginning of long fields."""
+    values = [_words(value) for value in fields_of(call.args).values()]
+    found = sum(value in command or (len(value) > 20 and value[:20] in command) for value in values)
+    return found / len(values) if values else 0.0
