@@ -2,7 +2,8 @@
 
 `plugin` contains the hooks, and `settings` reads the command line. For each trial, `item_runner` runs the test on real
 threads (`real_time`), in virtual time (`virtual_time`) or with isolated servers (`isolated`). It makes a
-`record`, which `trial_report` adds to pytest's report. `terminal` and `report` show all records of a run.
+`record`, which `trial_report` adds to pytest's report. `terminal` and `report` show all records of a run. Only
+`pytest_internals` uses private names of pytest.
 """
 
 import os

@@ -5,11 +5,11 @@ from __future__ import annotations
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 
-from labrun.record import LAB_WARNING, Kind, Record
+from labrun.record import Kind, Record, without_numbers
 
 
 def trials_table(records: Iterable[Record]) -> list[str]:
-    """Return the lines of the table, one for each test, and then the lab's warnings.
+    """Return the lines of the table, one for each test, and then the warnings.
 
     A line has the numbers of failed and of all trials, and the mean ± standard deviation of each figure.
     """
@@ -23,18 +23,19 @@ def trials_table(records: Iterable[Record]) -> list[str]:
         rpcs = _mean_and_spread([r.rpcs for r in trials if r.rpcs is not None], 0)
         size = _mean_and_spread([r.bytes for r in trials if r.bytes is not None], 0)
         rows.append((test, failed, str(len(trials)), seconds, rpcs, size))
-    return [*table(rows), *(line for trials in by_test.values() for line in _lab_warnings(trials))]
+    return [*table(rows), *(line for trials in by_test.values() for line in _warnings(trials))]
 
 
-def _lab_warnings(trials: Sequence[Record]) -> Iterator[str]:
-    """Yield a line for each warning that the lab printed in the trials of one test, with these trials' seeds."""
-    seeds: dict[str, list[int]] = {}
+def _warnings(trials: Sequence[Record]) -> Iterator[str]:
+    """Yield a line for each kind of warning that the trials of one test have printed, with these trials' seeds."""
+    kinds: dict[str, dict[int, str]] = {}  # each trial's first warning of a kind, by seed
     for record in trials:
-        for line in record.lines:
-            if line.strip().startswith(LAB_WARNING):
-                seeds.setdefault(line.strip(), []).append(record.seed)
-    for warning, warned in seeds.items():
-        yield f"{warning}: {len(warned)} of {len(trials)} trials of {trials[0].test}, {shown_seeds(warned)}"
+        for line in map(str.strip, record.lines):
+            if line.startswith("warning: "):
+                kinds.setdefault(without_numbers(line), {}).setdefault(record.seed, line)
+    for warned in kinds.values():
+        first = warned[min(warned)]
+        yield f"{first}: {len(warned)} of {len(trials)} trials of {trials[0].test}, {shown_seeds(warned)}"
 
 
 def _mean_and_spread(values: Sequence[float], digits: int) -> str:

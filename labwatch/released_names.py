@@ -1,4 +1,4 @@
-"""Aliases for the modules `labwatch.columns` and `labwatch.paper` of a released version."""
+"""Aliases for modules that a released version of labwatch offered, and that have been renamed since."""
 
 import sys
 from importlib import import_module
@@ -21,5 +21,10 @@ def _add_module(name: str, **contents: object) -> None:
     setattr(sys.modules["labwatch"], name, module)
 
 
-_add_module("columns", __getattr__=lambda name: getattr(import_module("labwatch.text_timeline"), name))
+def _add_renamed_module(old: str, new: str) -> None:
+    _add_module(old, __getattr__=lambda name: getattr(import_module(f"labwatch.{new}"), name))
+
+
+_add_renamed_module("columns", "text_timeline")
+_add_renamed_module("newer_terms", "raft_rules.newer_terms")
 _add_module("paper", Broken=raft_rules.Broken, Monitor=raft_rules.Monitor, judge=judge)

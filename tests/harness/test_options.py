@@ -564,6 +564,12 @@ def test_failures_are_grouped_by_message_ignoring_numbers() -> None:
     assert [record.from_line(record.to_line(r)) for r in records] == records
 
 
+def test_warnings_of_trials_are_listed_once_for_each_kind() -> None:
+    passed = record.Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="passed")
+    records = [passed, *(passed.changed(seed=n, lines=(f"  warning: server {n} spins",)) for n in (3, 2))]
+    assert trials_table.trials_table(records)[2:] == ["warning: server 2 spins: 2 of 3 trials of TestX2A, seeds 2, 3"]
+
+
 def test_table_aligns_remarks_without_a_heading_to_the_left() -> None:
     rows = [["name", "trials", ""], ["ann", "3", "a long reason"], ["bob", "10", "short"]]
     assert trials_table.table(rows) == ["name  trials", "ann        3  a long reason", "bob       10  short"]

@@ -37,6 +37,7 @@ NAMES = {
     "labsim.race": "Detector Race",
     "labsim.scheduler": "Wakeups",
     "labwatch.columns": "columns painted",
+    "labwatch.newer_terms": "NewerTerms",
     "labwatch.paper": "Broken Monitor judge",
     "labrun.settings": "repeat_command",
     "labwatch": "Journal Monitor Journal.events Journal.lines Journal.write",
