@@ -15,6 +15,7 @@ MOVED = {
     "labgrade.HOME": "labrun:HOME",
     "labgrade.report": "labrun.report",
     "labgrade.solution": "labrun.solution",
+    "labrun.isolated.launcher.use": "labrun.released_names:use_fork_servers",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
     "labrun.settings.repeat_command": "labrun.repeat_command:repeat_command",
@@ -40,3 +41,10 @@ def write_picture(folder: Path, journal: Any, record: Any, about: dict[str, Any]
     name = f"pictures/{record.file_name}.html"
     write(folder / name, page(journal.lines(**about)))
     return record.changed(picture=str(folder / name) if whole else name)
+
+
+def use_fork_servers(start: Callable[[str, int], Callable[[], object]]) -> None:
+    """Let `start` start this session's fork servers. It returns a function that ends one."""
+    started = pkgutil.resolve_name("labrun.isolated.launcher:Started")  # by name, because that module imports this one
+    start_fork_servers_with = pkgutil.resolve_name("labrun.isolated.run:start_fork_servers_with")
+    start_fork_servers_with(lambda module, stdin: started(start(module, stdin)))

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.record import Record
 from labsim import World
@@ -68,6 +68,19 @@ def test_documented_names_can_be_imported(module: str) -> None:
 def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
     program = "from labwatch.columns import columns; import labwatch.paper, labsim.race; labsim.scheduler.Wakeups()"
     subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)
+
+
+def test_launcher_uses_the_callers_way_to_start_fork_servers(lab: Lab) -> None:
+    prelude = """
+from labrun.isolated import launcher
+
+def start(module, stdin):
+    raise OSError("started in the caller's way")
+
+launcher.use(start)
+"""
+    run = lab.run_quick("--isolate", "-k", "Other", source=prelude + QUICK_TEST)
+    run.stdout.fnmatch_lines(["*started in the caller's way*"])
 
 
 def test_world_finds_submodules_in_other_folders(tmp_path: Path) -> None:
