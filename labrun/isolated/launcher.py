@@ -18,11 +18,11 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from labrun import HOME
+from labrun import HOME, released_names
 from labrun.isolated.fork_server import ANSWER, COMMAND, END, LOAD, POLL, START
 from labrun.isolated.library_folders import library_folders
 from labrun.isolated.turns import Begin
@@ -169,3 +169,7 @@ class Process:
     def end(self) -> None:
         """Kill it with what it has started, if it still runs, and wait for its end."""
         self.poll(END)
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

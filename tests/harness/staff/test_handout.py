@@ -227,7 +227,8 @@ def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytes
     assert "(docs/kvraft.md)" in readme
     assert "For lab 3, hand in the folders `raft` and `kvraft`." in readme
     for page in (tree / "docs").iterdir():
-        assert "python -m labgrade" not in page.read_text()
+        for word in ("python -m labgrade", "myraft", "mykv", "on the reference", "<!--"):
+            assert word not in page.read_text(), page
     (tree / "tests/test_3a.py").write_text("older\n")
     manifest = json.loads((tree / ".lab.json").read_text())
     manifest["files"]["tests/test_3a.py"] = hashlib.sha256(b"older\n").hexdigest()
