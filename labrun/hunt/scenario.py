@@ -104,6 +104,8 @@ class ScenarioRun:
                 yield line
         yield from self._repair()
         if of_service:
+            if any(step.kind.startswith("hold") for step in self.steps):
+                yield "cfg.ConnectAll()"  # the time limit for the clients' operations begins here
             yield "cfg.finish_clients()"
             return
         self.checking = True

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import zlib
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -17,11 +18,12 @@ from labrun import solution
 from labrun.hunt import search
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.generate import KINDS, generate, smaller
-from labrun.hunt.patterns import FOLLOWER, LEADER, PATTERNS, busy_service
+from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, PATTERNS, busy_service
 from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
 from labrun.hunt.search import Hunt
 from labrun.hunt.situations import Situation
 from labrun.options import Amount
+from labrun.service import find_service
 from labrun.settings import PARTS
 
 BROKEN = REPOSITORY / "tests/harness/staff/broken"
@@ -324,6 +326,12 @@ def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
     outcome = execute(target("2C"), Scenario("2C", 3, steps), 1)
     assert outcome.lines[-3:-1] == ["cfg.delays.stop_holding()", "cfg.delays.release()"]
     assert Situation("append", is_reply=False, age=0, at_leader=False, after_restart=True) in outcome.situations
+
+
+def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
+    hold = Step("hold_requests", pause=11_000, roles=EVERY_ROLE, receivers=EVERY_ROLE)
+    with_service = replace(target("3A"), service=find_service("kvraft", REPOSITORY))
+    assert execute(with_service, Scenario("3A", 3, (hold,)), 1).message == ""
 
 
 def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -143,7 +143,7 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
             if cause in CRASHES:
                 return Finding("crash", test, message_of(e))
             trial.repeat_with_journal(e)
-            causes = causes_of(trial, caught, trial.rules.broken)
+            causes = causes_of(trial, caught, trial.rules.broken, e)
             return Finding("paper" if cause == "paper" else "lab", test, message_of(e), causes)
     warned = [
         *trial.rules.warnings,
