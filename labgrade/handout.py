@@ -50,7 +50,7 @@ GRADED = "## How you are graded"
 HARNESS = """
 ## Tests of the lab itself
 
-`pytest tests/harness` tests the code that judges your Raft.
+`pytest tests/harness` tests the code that judges your Raft. You do not need to run it.
 """
 
 

@@ -29,12 +29,12 @@ def describe_request(method: str, args: Any) -> str:
 
 
 def describe_log_end(method: str, args: Any) -> str:
-    """Say where a candidate's log ends, or behind which entry the entries of a request belong. May return ""."""
+    """Say where a candidate's log ends, or after which entry the entries of a request belong. May return ""."""
     kind = kind_of(method)
     if kind == "vote" and (index := number_of(args, "lastlogindex")):
         return f"(log ends at {index}{_of_term(number_of(args, 'lastlogterm'))})"
     if kind == "append" and field_of(args, "entries") and (index := number_of(args, "prevlogindex")):
-        return f"behind {index}{_of_term(number_of(args, 'prevlogterm'))}"
+        return f"after entry {index}{_of_term(number_of(args, 'prevlogterm'))}"
     return ""
 
 

@@ -587,7 +587,7 @@ class Config:
         """Return how many servers have applied `index`, and the command there. Disconnected servers count, too."""
         with self._checks.step(f"nCommitted({index})") as check:
             count, command = self._count_applied(index)
-            check.result = f"applied by {count}"
+            check.result = f"applied by {_servers(count)}"
             return count, command
 
     def _count_applied(self, index: int) -> tuple[int, Any]:
@@ -621,8 +621,8 @@ class Config:
             count, command = self._count_applied(index)
             if count < n:
                 self.fail(f"only {count} decided for index {index}; wanted {n}", self._applied_facts(index))
-            self._note(f"wait: index {index}, applied by {count}")
-            check.result = f"applied by {count}"
+            self._note(f"wait: index {index}, applied by {_servers(count)}")
+            check.result = f"applied by {_servers(count)}"
             return command
 
     def one(self, cmd: Any, expectedServers: int, retry: bool) -> int:
@@ -658,7 +658,7 @@ class Config:
             while time.monotonic() - accepted_at < 2:
                 count, command = self._count_applied(index)
                 if count > 0 and count >= expectedServers and equal(command, cmd):
-                    check.result = f"index {index}, applied by {count}"
+                    check.result = f"index {index}, applied by {_servers(count)}"
                     self._note(f"one({describe_command(cmd)}): {check.result}")
                     return index
                 self.sleep(0.02)
@@ -780,6 +780,10 @@ def serves_killed_raft(frame: types.FrameType) -> bool:
     Its call of Snapshot may never return, because it may wait for a thread that has ended. No test waits for this call.
     """
     return frame.f_code is Services.run.__code__ and "_killed_by_harness" in vars(frame.f_locals["rf"])
+
+
+def _servers(count: int) -> str:
+    return "1 server" if count == 1 else f"{count} servers"
 
 
 def _server_of(tb: types.TracebackType | None) -> int | None:

@@ -122,7 +122,8 @@ class Picture {
 
   toFailure() {
     this.showBefore(this.trial.failed ?? this.trial.alarms[0]?.time);
-    this.choose(firstToSee(this.trial));
+    const running = this.trial.checks.indexOf(lastCheck(this.trial));
+    this.choose(firstToSee(this.trial) ?? (running < 0 ? null : { check: running }));
   }
 
   // Show a time at the right, with the last two elections before it. If no server is leader then, show all elections
@@ -245,7 +246,8 @@ class Picture {
     } else if (what.check !== undefined) {
       const check = trial.checks[what.check];
       this.chosen.time = check.end;
-      panel.replaceChildren(...checkDetails(check));
+      const threads = check.verdict === "unfinished" ? threadsOf(trial).filter(Boolean) : [];
+      panel.replaceChildren(...checkDetails(check), ...threads);
       if (check.end < this.painter.begin || check.begin > this.painter.end) this.reveal(check.end);
     } else if (what.story !== undefined) {
       this.chosen.time = trial.story[what.story][1];

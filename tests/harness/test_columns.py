@@ -112,7 +112,7 @@ def test_timeline_shows_replication_and_applied_commands(trial: ColumnTrial) -> 
         ["LEADER of term 2, entries 1 to 2 of terms 1 to 2 -> 1: ok, 0.51 s late", "", ""],
         ["", "follows 0 in term 2", ""],
         [
-            "commit 1, entry 2 of term 2 ('b') behind 1 of term 1 -> 2: no, term 3, 1: answer lost (ok)",
+            "commit 1, entry 2 of term 2 ('b') after entry 1 of term 1 -> 2: no, term 3, 1: answer lost (ok)",
             "",
             "",
         ],

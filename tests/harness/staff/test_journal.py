@@ -146,7 +146,7 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "applied"} | first | {"index": 1, "command": "c"},
-        {"kind": "noted", "text": "wait: index 1, applied by 1"},
+        {"kind": "noted", "text": "wait: index 1, applied by 1 server"},
         {"kind": "crash"} | first,
         {"kind": "noted", "text": "crash 0"},
         {"kind": "start"} | second,

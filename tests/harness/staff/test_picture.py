@@ -375,7 +375,7 @@ def test_checks_of_a_lab_test_show_what_it_waited_for():
         ("one(1000) on 5 servers", "passed"),
     ]
     assert checks[0].attempts[0].reason == "no leader accepted it"
-    assert checks[3].result == "applied by 0"
+    assert checks[3].result == "applied by 0 servers"
 
 
 def test_failed_check_lasts_until_the_failure():

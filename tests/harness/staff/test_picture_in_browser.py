@@ -234,6 +234,19 @@ def test_failed_check_is_a_red_bar_that_tells_why_it_tried_again(chromium, pages
         assert words in panel(shown)
 
 
+def test_interrupted_trial_opens_with_the_check_that_was_running(chromium, tmp_path):
+    fake = PictureTrial(message="interrupted by Ctrl-C", interrupted=True)
+    fake.journal.checked(1, "began", "one(7) on 3 servers")
+    fake.now += 0.1
+    fake.journal.noted("the test ends here: KeyboardInterrupt; its threads are")
+    fake.journal.noted("    server 0 ticker: in Raft.ticker, my.py:7")
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
+    shown = chromium.open(tmp_path / "page.html")
+    for words in ("one(7) on 3 servers", "Still running after", "server 0 ticker: in Raft.ticker"):
+        assert words in panel(shown)
+
+
 def test_page_data_of_an_older_release_is_drawn_without_checks(chromium, pages, tmp_path):
     data = page_data((pages / "no_leader.html").read_text())
     del data["checks"], data["interrupted"]
