@@ -62,7 +62,8 @@ def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     from labwatch.trial_index import ServiceEvidence
 
     source = Source(service.likely_files()[:MAX_FILES])
-    return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
+    wrong_key = trial.judgement.key if trial.judgement and trial.judgement.verdict == "illegal" else None
+    return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate, wrong_key)
 
 
 def _raised(error: BaseException) -> Raised:

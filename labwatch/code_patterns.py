@@ -9,7 +9,6 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from typing import cast
 
 from labwatch.message_fields import plainly
 from labwatch.source import Line, Source
@@ -130,17 +129,16 @@ def bare_decodes(source: Source) -> Iterator[Line]:
 
 def unbounded_decrements(source: Source) -> Iterator[tuple[Line, int]]:
     """Lines like `nextIndex[i] -= 2` that no other assignment to nextIndex follows in their function, and the step."""
-    for function, head in source.functions():
-        stores = [node for node in _own_nodes(function) if _stores_next_index(node)]
-        for node in _own_nodes(function):
-            match node:
-                case ast.AugAssign(op=ast.Sub(), value=ast.Constant(value=int(step))) if [node.target] == stores[-1:]:
-                    yield head.of(node), step
-
-
-def _stores_next_index(node: ast.AST) -> bool:
-    is_store = isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store)
-    return is_store and plainly(_name(cast(ast.Subscript, node).value)) == "nextindex"
+    last: dict[tuple[str, str], tuple[ast.AST, Line]] = {}  # by file and function
+    for node, line in source.nodes:
+        if isinstance(node, (ast.Assign, ast.AugAssign)):
+            target = node.targets[0] if isinstance(node, ast.Assign) else node.target
+            if isinstance(target, ast.Subscript) and plainly(_name(target.value)) == "nextindex":
+                last[line.file, line.function] = node, line
+    for node, line in last.values():
+        match node:
+            case ast.AugAssign(op=ast.Sub(), value=ast.Constant(value=int(step))):
+                yield line, step
 
 
 def pauses_in_with(source: Source) -> Iterator[Line]:

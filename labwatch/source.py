@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import functools
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -73,17 +74,7 @@ class Source:
         self.nodes: list[tuple[ast.AST, Line]] = []  # without docstrings
         for file in files:
             with contextlib.suppress(OSError, SyntaxError, ValueError, RecursionError):
-                self._add_nodes(ast.parse(file.read_bytes()), Line(file.name, 1))
-
-    def _add_nodes(self, parent: ast.AST, at: Line) -> None:
-        for node in ast.iter_child_nodes(parent):
-            if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-                continue  # a docstring
-            line = at.of(node)
-            if isinstance(node, ast.FunctionDef):
-                line = line._replace(function=node.name)
-            self.nodes.append((node, line))
-            self._add_nodes(node, line)
+                self.nodes += _parse(file.name, file.read_bytes())
 
     def functions(self, *names: str) -> Iterator[tuple[ast.FunctionDef, Line]]:
         """The functions and methods with one of these names, or all."""
@@ -111,3 +102,21 @@ class Source:
 
     def _attributes(self, name: str) -> Iterator[tuple[ast.Attribute, Line]]:
         return ((node, line) for node, line in self.nodes if isinstance(node, ast.Attribute) and node.attr == name)
+
+
+@functools.lru_cache(maxsize=8)  # every failed trial of a run needs the same files
+def _parse(name: str, text: bytes) -> list[tuple[ast.AST, Line]]:
+    """The nodes of a file with their lines, without docstrings."""
+    nodes = []
+
+    def add(parent: ast.AST, at: Line) -> None:
+        for node in ast.iter_child_nodes(parent):
+            if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+                continue
+            function = node.name if isinstance(node, ast.FunctionDef) else at.function
+            line = Line(name, getattr(node, "lineno", at.number), function)
+            nodes.append((node, line))
+            add(node, line)
+
+    add(ast.parse(text), Line(name, 1))
+    return nodes

@@ -39,6 +39,7 @@ class ServiceEvidence:
     history: Sequence[Operation]
     calls: Sequence[ClerkCall] = ()
     maxraftstate: int = -1
+    wrong_key: str | None = None  # if the test has found that the history is not linearizable
 
 
 @dataclass

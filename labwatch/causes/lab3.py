@@ -61,6 +61,7 @@ SERVICE_FAULTS = (
     service_progress.handler_waits,
     service_progress.clerk_retries_in_vain,
     service_results.contradicted_get,
+    service_results.write_returned_early,
 )
 
 STALLED_RAFT: lab2.Diagnoses = (

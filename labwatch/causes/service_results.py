@@ -77,9 +77,13 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
     """The log contains a write twice, and a Get shows both, or shows the second after a Put replaced the first."""
     write = contradiction.write
     entries = service.applied_entries(write)
-    if contradiction.kind not in ("repeated", "replaced", "reordered") or len(entries) < 2:
+    if len(entries) < 2:
         return
     first, last = entries[0], entries[-1]
+    puts = (service.applied_entries(o) for o in service.operations if (o.kind, o.key) == ("Put", write.key))
+    was_replaced = any(first.index < of_put[0].index < last.index for of_put in puts if of_put)
+    if contradiction.kind != "repeated" and not (contradiction.kind in ("replaced", "reordered") and was_replaced):
+        return
     said = f"{write} was executed twice: entries {first.index} and {last.index} of the log contain it"
     tries = [fields_of(call.args) for call in service.calls(write)]
     changed = next((fields for fields in tries if fields != tries[0]), None)
@@ -126,10 +130,21 @@ def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> I
 
 
 def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
-    """A write returned although no server had applied it, and a later Get lacks its effect."""
-    write = _lost_write(service, contradiction)
-    if write is None or _is_committed(service, write):
-        return
+    """A write returned although no server had applied it, and a later Get lacks its effect or shows it late."""
+    write = contradiction.write if contradiction.kind == "reordered" else _lost_write(service, contradiction)
+    if write is not None and not _is_committed(service, write):
+        yield from _explain_early_return(service, write)
+
+
+def write_returned_early(service: ServiceIndex) -> Iterator[str]:
+    """The history is wrong, and a write on a key without a linear order returned before any server had applied it."""
+    for write in service.evidence.history if service.shows_operations() else ():
+        is_finished = write.kind != "Get" and write.returned < math.inf
+        if is_finished and write.key == service.evidence.wrong_key and not _is_committed(service, write):
+            yield from _explain_early_return(service, write)
+
+
+def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[str]:
     yield from _clerk_gave_up(service, write)
     entries, answer = service.applied_entries(write), service.answer(write)
     said = f"{write} returned, but no applied entry contains it"

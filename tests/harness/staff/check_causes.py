@@ -145,7 +145,9 @@ def main() -> int:
             judged = verdict(raft, found)
             total[judged] += 1
             if judged == "wrong" or (options.v and judged):
-                print(f"{judged}: {raft.path.parent.name}/{raft.path.name} {test} --seed {seed}: {found.message}")
+                print(
+                    f"{judged}: {raft.path.parent.name}/{raft.path.name} {test} --seed {seed}: {found.message[:100]!r}"
+                )
                 for cause in found.causes:
                     print(f"    {'' if _matches(raft, cause) else 'WRONG '}{cause}")
     print(f"{total['correct']} failures have a correct diagnosis, {total['wrong']} a wrong one, {total['none']} none")

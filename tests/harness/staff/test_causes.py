@@ -564,7 +564,9 @@ def test_source_skips_files_with_syntax_errors(tmp_path: Path) -> None:
 # --- output and records --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("how", [("--sim",), ("--sim", "--trials", "2"), ()], ids=" ".join)
+@pytest.mark.parametrize(
+    "how", [("--sim",), ("--sim", "--trials", "2"), pytest.param((), marks=pytest.mark.release)], ids=" ".join
+)
 def test_likely_causes_are_printed_and_recorded(lab: Lab, how: tuple[str, ...]) -> None:
     lab.variant("    def ticker(self):\n        pass\n")
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how, "--report", "out")
@@ -641,6 +643,7 @@ def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
     return result
 
 
+@pytest.mark.release
 def test_standstills_on_real_threads_are_reported(lab: Lab) -> None:
     """The plugin replaces the thread that notes them."""
     plugin = """

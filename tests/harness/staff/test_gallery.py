@@ -21,7 +21,17 @@ SEEDS = 4
 MOST_SEEDS = 40  # for bugs that are rarely caught
 GALLERY = bugs()
 RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot")  # too few trials show the cause
-SLOW_TESTS = ("TestFigure8", "TestBackup", "TestPersistPartition", "TestSnapshotUnreliable", "TestSnapshotRecover")
+SLOW_TESTS = (
+    "TestFigure8",
+    "TestBackup",
+    "TestPersistPartition",
+    "TestPersistOneClient",
+    "TestSpeed",
+    "TestSnapshotSize",
+    "TestSnapshotUnreliable",
+    "TestSnapshotRecover",
+)
+SLOW_SOLUTIONS = ("election_timeout_too_short", "sends_without_pause", "truncates_on_old_append_entries")
 
 
 def test_gallery_is_large_enough() -> None:
@@ -41,7 +51,7 @@ def broken_solutions() -> Iterator[Any]:
     entries = {bug.path.resolve(): bug for bug in GALLERY}
     for path in [*entries, *sorted((Path(__file__).parent / "student_mistakes").glob("[!_]*.py"))]:
         if (solution := read(path)).tests:
-            is_slow = solution.tests[0].startswith(SLOW_TESTS)
+            is_slow = solution.tests[0].startswith(SLOW_TESTS) or path.stem in SLOW_SOLUTIONS
             yield pytest.param(solution, entries.get(path), id=path.stem, marks=[pytest.mark.release] * is_slow)
 
 

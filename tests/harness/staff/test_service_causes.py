@@ -121,13 +121,17 @@ MISTAKES = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("mistake", MISTAKES)
+SLOW = ("keeps its old table", "keeps each operation", "pauses between operations", "compresses its commands")
+
+
+@pytest.mark.parametrize("mistake", [pytest.param(m, marks=[pytest.mark.release] * (m in SLOW)) for m in MISTAKES])
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
     changes, test, said = MISTAKES[mistake]
     found = first_failure(changed_service(tmp_path, changes), test)
     assert [bool(re.search(said, cause)) for cause in found.causes] == [True], found
 
 
+@pytest.mark.release
 def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_path: Path) -> None:
     """The old Raft goes on, and reaches terms that it can no longer save."""
     service = changed_service(tmp_path, {"        self.rf.Kill()\n": ""})
@@ -138,8 +142,10 @@ def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_
     ("raft", "test"),
     [
         ("broken/votes_for_older_logs.py", "TestPersistPartitionUnreliable3A"),
-        ("broken/commits_before_checking.py", "TestPersistPartitionUnreliable3A"),
-        ("broken/forgets_the_log_in_a_crash.py", "TestPersistOneClient3A"),
+        pytest.param(
+            "broken/commits_before_checking.py", "TestPersistPartitionUnreliable3A", marks=pytest.mark.release
+        ),
+        pytest.param("broken/forgets_the_log_in_a_crash.py", "TestPersistOneClient3A", marks=pytest.mark.release),
         ("broken/applies_out_of_order.py", "TestPersistPartitionUnreliable3A"),
         ("broken/keeps_the_snapshot_from_its_service.py", SNAPSHOTS),
         ("broken/votes_only_once_ever.py", PARTITIONS),
@@ -160,6 +166,7 @@ def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> Non
     assert re.search(r"after Start \(myraft.py:\d+\) has returned: Start waits for the next heartbeat", cause)
 
 
+@pytest.mark.release
 def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
     (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
