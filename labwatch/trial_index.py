@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 NO_MESSAGE = Message()
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
+HELD_REPLY = 0.3  # s on the way, after which a reply counts as held back. A hunt does that without an event
 PARTITION = re.compile(r"partition (.*) from (.*)")  # the note that precedes the Connect events of a partition
 
 
@@ -241,6 +242,7 @@ class TrialIndex:
                 self.replies_are_reordered = True
             case j.Delivered():
                 call.delivered, call.ended = event, event.time
+                self.replies_are_reordered |= event.time - (call.handled or event.time) > HELD_REPLY
                 call.reply_term = call.answer.term or 0
                 call.yes = call.answer.votegranted if call.kind == "vote" else call.answer.success
                 if call.yes and call.term and call.reply_term > call.term:

@@ -104,7 +104,7 @@ TIMEOUTS: Diagnoses = (
     elections.needless_elections,
     replication.entry_of_older_term_waits,
 )
-"""Symptoms of wrong timeouts. They are left out if the solution's own threads delay its messages."""
+"""Symptoms of wrong timeouts. They are left out if the solution's own threads or a hunt delay its messages."""
 
 
 def likely_in_lab_2(trial: TrialIndex) -> list[str]:
@@ -120,5 +120,6 @@ def first_symptom(trial: TrialIndex, symptoms: Diagnoses) -> list[str]:
     # While a process stands still, its servers look like ones that do not react.
     if first_message(LOCKS, trial) or max(trial.standstills(), default=0.0) >= REACTION_TIME:
         return []
-    left_out = TIMEOUTS if threads.delay_messages(trial) else ()
+    is_held = any(began.time - call.sent.time > REACTION_TIME for call, began in trial.received("vote", "append"))
+    left_out = TIMEOUTS if is_held or threads.delay_messages(trial) else ()
     return first_message([diagnose for diagnose in symptoms if diagnose not in left_out], trial)

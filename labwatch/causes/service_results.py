@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterator
 from typing import Any
 
 from kvraft.contradictions import Contradiction, first_contradiction
 from kvraft.operation import Operation
 from labwatch.causes.common import at, describe_fields
+from labwatch.causes.request_numbers import looks_repeated
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from raft.differences import short_repr
-
-KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
 
 
 def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
@@ -153,7 +151,7 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
     started = [entry for entry in service.entries(write) if answer and entry.took.server == answer.server]
     if answer and started:
         yield f"{said}: server {answer.server} answered {_instead_of_waiting(service, started[-1], answer.ended)}"
-    yield from _reused_identity(service, write)
+    yield from looks_repeated(service, write)
     if answer:
         yield (
             f"{said}: server {answer.server} answered without passing it to Start. Does the server confirm only what "
@@ -224,46 +222,7 @@ def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
 def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
     """The lost write or the wrong Get looked like a repetition of another operation."""
     for operation in filter(None, (_lost_write(service, contradiction), contradiction.get)):
-        yield from _reused_identity(service, operation)
-
-
-def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[str]:
-    """A request of another operation was equal to one of this operation, apart from the kind, key and value.
-
-    A clerk may send Gets without a new number. So Gets count only if the clerks usually number them.
-    """
-    answer = service.answer(operation)
-    identity = _identity(answer.args, operation) if answer else {}
-    if answer is None or not identity:
-        return
-    numbers_gets = _numbers_gets(service)
-    for call in service.evidence.calls:
-        other = call.operation
-        if other is operation or call.sent > answer.ended or _identity(call.args, other) != identity:
-            continue
-        said = f"the requests of {other} and of {operation} both have {describe_fields(identity)}"
-        if "Get" in (other.kind, operation.kind) and not numbers_gets:
-            continue
-        if call.clerk != answer.clerk:
-            yield f"two clerks have the same id, so new operations look like repeated ones: {said}"
-        yield f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}"
-
-
-def _identity(request: bytes, operation: Operation) -> dict[str, Any]:
-    """The fields of a request that can identify it: all but the operation's kind, key and value."""
-    content = {operation.kind, operation.kind.lower(), operation.kind.upper(), operation.key, operation.value}
-    return {
-        name: value
-        for name, value in fields_of(request).items()
-        if type(value) in (int, str) and value not in content and not KIND_FIELD.search(name)
-    }
-
-
-def _numbers_gets(service: ServiceIndex) -> bool:
-    """Whether the first requests of most Gets differ from those of the other operations of their clerks."""
-    firsts = [service.calls(operation)[0] for operation in service.operations]
-    identities = [(call.clerk, str(_identity(call.args, call.operation))) for call in firsts]
-    return 2 * (len(identities) - len(set(identities))) < sum(call.operation.kind == "Get" for call in firsts)
+        yield from looks_repeated(service, operation)
 
 
 def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:

@@ -53,6 +53,10 @@ MISTAKES = {
         {NUMBER: NUMBER.replace("1", "self.number != 7")}, "TestBasic3A",
         r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7$",
     ),
+    "decreases its number": (
+        {NUMBER: NUMBER.replace("1", "1 if self.number < 20 else -1000")}, "TestBasic3A",
+        r"^the clerk sent Number=-\d+ for .* after Number=\d+ at ",
+    ),
     "answers in a minority": (EARLY, "TestOnePartition3A", r"^server \d had no majority, and answered client 2's Put\('1', '15'\)"),
     "reads in a minority": (
         {'self.commit(Op("Get", args.Key, "", args.Client, args.Number))': "self.rf.GetState()[1]"}, "TestOnePartition3A",
