@@ -18,6 +18,7 @@ from instant_judge import judge_at_once
 from labgrade import batch
 from labgrade.__main__ import main
 from labgrade.gradebooks import CANVAS, MOODLE
+from labgrade.graded_tests import collect
 from sandboxed import needs_sandbox
 from test_grade_command import grades_of
 from test_repeated_grading import BAD, GOOD
@@ -248,7 +249,8 @@ def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode:
     assert [test[field] for field in ("passed", "trials", "isolated_passed", "isolated_trials")] == [1, 1, 1, 1]
 
 
-def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path) -> None:
+def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(batch, "collect", lambda grading: ["TestMine2A"])
     fatal = "def TestMine2A(make_config):\n    os.kill(os.getpid(), signal.SIGKILL)\n"
     header = "import os, signal, pytest\npytestmark = getattr(pytest.mark, '2A')\n"
     (tmp_path / "test_mine.py").write_text(header + fatal)
@@ -279,13 +281,16 @@ def test_custom_test_that_cannot_be_graded_is_rejected(
     assert complaint in capsys.readouterr().err
 
 
-def test_custom_test_can_be_a_method(tmp_path: Path) -> None:
+def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(batch, "collect", lambda grading: [test for test in collect(grading) if "Mine" in test])
     method = "class TestCourse:\n    def TestMine2A(self, make_config):\n        make_config(1).cleanup()\n"
     (tmp_path / "test_mine.py").write_text(f"import pytest\npytestmark = getattr(pytest.mark, '2A')\n{method}")
     (tmp_path / "ann.py").write_text(GOOD)
     how = ["--with", f"{tmp_path}/test_mine.py", "--sim", "--trials", "1", "--out", str(tmp_path / "out")]
     assert main(["grade", f"{tmp_path}/ann.py", *how]) == 0
-    assert "TestMine2A" in [test["test"] for test in grades_of(tmp_path / "out")["ann"]["tests"]]
+    assert [(test["test"], test["passed"]) for test in grades_of(tmp_path / "out")["ann"]["tests"]] == [
+        ("TestMine2A", 1)
+    ]
 
 
 def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
