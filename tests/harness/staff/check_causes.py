@@ -33,7 +33,7 @@ from labrun.evidence import causes_of  # noqa: E402
 from labrun.record import message_of, without_numbers  # noqa: E402
 from labrun.rule_check import RuleCheck  # noqa: E402
 from labrun.service import find_service, is_service_test  # noqa: E402
-from labrun.virtual_time import VirtualTrial  # noqa: E402
+from labrun.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
 
 FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
@@ -57,6 +57,7 @@ def is_service(path: Path) -> bool:
     return "StartKVServer" in path.read_text()
 
 
+@paused_garbage_collector()
 def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Diagnosed:
     """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
 

@@ -56,7 +56,7 @@ def broken_solutions() -> Iterator[Any]:
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize(("solution", "bug"), broken_solutions())
+@pytest.mark.parametrize(("solution", "bug"), list(broken_solutions()))
 def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
     solution: Raft, bug: Bug | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
