@@ -48,6 +48,11 @@ class Candidate:
         return mine.upload - theirs.upload > (0 if are_two_attempts else MAX_NUMBERS_APART)
 
     @property
+    def key(self) -> str:
+        """Identify the candidate in a decision. The same Raft under another name is a new attempt."""
+        return f"{self.digest} {parse_name(self.path.name).file}"
+
+    @property
     def time(self) -> float:
         return time_of(self.files)
 
@@ -62,16 +67,16 @@ class Attempt:
     contests: list[list[Candidate]] = field(default_factory=list)  # the candidates that competed with each other
 
     def rivals_of(self, file: str) -> tuple[str, set[str]] | None:
-        """The digest of the candidate that a person calls `file`, and its rivals' digests. None if there is none."""
+        """The key of the candidate that a person calls `file`, and its rivals' keys. None if there is none."""
         for contest in self.contests:
             for candidate in contest:
                 if file == candidate.label or Path(file).resolve() == candidate.path.resolve():
-                    return candidate.digest, {rival.digest for rival in contest} - {candidate.digest}
+                    return candidate.key, {rival.key for rival in contest if rival.digest != candidate.digest}
         return None
 
 
 def last_attempt(files: Sequence[Path], rejected: Collection[str] = ()) -> Attempt:
-    """Choose among the files of one submission. `rejected` are digests of candidates that a person has ruled out."""
+    """Choose among the files of one submission. `rejected` are keys of candidates that a person has ruled out."""
     platform = parse_name(files[-1].name).platform
     attempt = Attempt(list(files))
     if platform == "canvas":  # two downloads have the same file under the same number
@@ -98,11 +103,11 @@ def _contest(attempt: Attempt, candidates: list[Candidate], rejected: Collection
     if len({candidate.digest for candidate in candidates}) < 2:
         return candidates
     attempt.contests.append(candidates)
-    allowed = [candidate for candidate in candidates if candidate.digest not in rejected] or candidates
+    allowed = [candidate for candidate in candidates if candidate.key not in rejected] or candidates
     last = [candidate for candidate in allowed if not any(other.came_after(candidate) for other in allowed)]
     if len({candidate.digest for candidate in last}) > 1:
         attempt.undecided += [candidate.label for candidate in last]
-    elif len(allowed) < len(candidates):
+    elif any(other.key in rejected and not last[-1].came_after(other) for other in candidates if other not in last):
         others = listed([candidate.label for candidate in candidates if candidate not in last])
         attempt.doubts.append(f"{shown(last[-1].label)} is graded, as the staff has decided, and not {others}")
     else:

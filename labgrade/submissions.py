@@ -55,7 +55,7 @@ class Submission:
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.outdated_results)
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
     decided: bool = False  # whether a person has decided that it is late or not
-    rejected: tuple[str, ...] = ()  # digests of the attempts that a person has ruled out (labgrade.last_attempt)
+    rejected: tuple[str, ...] = ()  # keys of the attempts that a person has ruled out (labgrade.last_attempt)
     assigned: str = ""  # the ID, e-mail address or name of the student whom a person has named as its author
     removed: bool = False  # whether a person has removed it from the results
     replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone

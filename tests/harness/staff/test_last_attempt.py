@@ -58,6 +58,17 @@ def test_person_chooses_among_files_of_the_same_time(course: SmallCourse, first:
     assert len(course.feedback_zip()) == 1
 
 
+def test_raft_that_was_ruled_out_counts_if_it_is_handed_in_again(course: SmallCourse) -> None:
+    course.write("in/bosada_12_9001_raft.py", FAILS)
+    course.write("in/bosada_12_9002_final.py", PASSES)
+    course.grade()
+    course.run("regrade", "out", "12", "--file", "raft.py")
+    assert course.upload("canvas.csv") == {"bosada": "0"}
+    course.write("in/bosada_12_9500_raft-1.py", PASSES)
+    course.grade()
+    assert course.upload("canvas.csv") == {"bosada": "10"}
+
+
 @pytest.mark.parametrize(
     "files",
     [
