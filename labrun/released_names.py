@@ -15,6 +15,7 @@ MOVED = {
     "labgrade.HOME": "labrun:HOME",
     "labgrade.report": "labrun.report",
     "labgrade.solution": "labrun.solution",
+    "labrun.evidence.LockedCalls": "labrun.locked_calls:LockedCalls",
     "labrun.isolated.launcher.use": "labrun.released_names:use_fork_servers",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
