@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labrun import released_names
 from labrun.locked_calls import line_of
 from labrun.sanitize import shown
 from labwatch import Broken
@@ -85,3 +86,7 @@ def _complaint(w: warnings.WarningMessage) -> Complaint | None:
         return None
     kind, cls, field = (getattr(message, name, "") for name in ("kind", "cls", "field"))
     return Complaint(kind, cls, field, Line(Path(w.filename).name, w.lineno))
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

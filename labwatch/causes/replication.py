@@ -78,8 +78,11 @@ def everything_refused(trial: TrialIndex) -> Iterator[str]:
 
 
 def majority_not_committed(trial: TrialIndex) -> Iterator[str]:
-    """A majority had a leader's entry of its own term, and its LeaderCommit stayed below that entry."""
-    if not trial.has_field("append", "leadercommit") or not trial.counts_from_one():
+    """A majority had a leader's entry of its own term, and its LeaderCommit stayed below that entry.
+
+    Where the network reorders replies, a correct Raft may ignore the old ones.
+    """
+    if trial.replies_are_reordered or not trial.has_field("append", "leadercommit") or not trial.counts_from_one():
         return
     for leader in trial.leaderships():
         waiting = [i for (s, i), took in trial.started.items() if (s, took.term) == (leader.server, leader.term) and i]

@@ -23,6 +23,7 @@ from labwatch.causes.replication import (
     backs_up_in_small_steps,
     everything_refused,
     lost_call_taken_for_refusal,
+    majority_not_committed,
     next_index_below_1,
 )
 from labwatch.source import Complaint, Line, Source
@@ -501,6 +502,17 @@ def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
     reused, rule = likely(evidence)
     assert "PlainReply.Term already held a value" in reused
     assert rule.startswith("the paper forbids this")
+
+
+@pytest.mark.parametrize("is_reordered", [False, True])
+def test_leader_may_ignore_replies_that_the_network_reorders(is_reordered: bool) -> None:
+    trial = FakeTrial()
+    trial.journal.took(0, 1, "a", (1, 1, True))
+    for _ in range(40):
+        trial.append(0, 1, 1, entries="1a")
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    index.replies_are_reordered = is_reordered
+    assert any(majority_not_committed(index)) is not is_reordered
 
 
 def test_minority_of_a_partition_is_not_connected() -> None:

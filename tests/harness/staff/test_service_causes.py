@@ -161,6 +161,7 @@ def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None
     assert cause.startswith("in the Raft: ")
 
 
+@pytest.mark.release
 def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> None:
     source = (STAFF / "broken/_plain.py").read_text()
     assert "            self.broadcast()\n            return len" in source
