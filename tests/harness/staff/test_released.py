@@ -27,7 +27,7 @@ NAMES = {
         ClientEnd.Call Network.AddServer Network.Cleanup Network.Connect Network.DeleteEnd Network.DeleteServer
         Network.Enable Network.GetCount Network.GetTotalBytes Network.GetTotalCount Network.LongDelays
         Network.LongReordering Network.MakeEnd Network.Reliable Server.AddService Server.GetCount""",
-    "raft.api": "ApplyCh ApplyMsg MakeRaft Raft SnapshotRaft ApplyCh.put",
+    "raft.api": "ApplyCh ApplyMsg MakeRaft Raft SnapshotRaft Transfer ApplyCh.put ApplyCh.offer ApplyCh.withdraw",
     "raft.config": "Config LabFailure LeakWarning Observer RaftElectionTimeout SnapShotInterval Trial",
     "raft.persister": """Persister Persister.Copy Persister.RaftStateSize Persister.ReadRaftState
         Persister.ReadSnapshot Persister.SaveRaftState Persister.SaveStateAndSnapshot Persister.SnapshotSize""",
