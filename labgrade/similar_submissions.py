@@ -16,7 +16,7 @@ from labrun import HOME
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
 REFERENCE = "the lab's reference solution"
 CLASSES_OF_LAB = {
-    *("Checks", "Delays", "LabFailure", "LeakWarning", "RaftWithoutKill"),
+    *("Checks", "Delays", "LabFailure", "LeakWarning", "LocksAtLine", "RaftWithoutKill"),
     *("Services", "SnapshotRaft", "Stacks", "Unread"),
 }
 """One class of each of the lab's longer files, in any release, that may lie beside a student's Raft."""

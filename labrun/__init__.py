@@ -19,8 +19,8 @@ LAB = [HOME / package for package in ("labgob", "labrpc", "raft", "kvraft")]
 
 HARNESS = (
     "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.check_events", "raft.command_summary", "raft.config",
-    "raft.delays", "raft.differences", "raft.leaks", "raft.observer", "raft.persister", "raft.services",
-    "raft.thread_report", "raft.threads", "raft.without_kill",
+    "raft.delays", "raft.differences", "raft.leaks", "raft.locks_in_source", "raft.observer", "raft.persister",
+    "raft.services", "raft.thread_report", "raft.threads", "raft.without_kill",
 )  # fmt: skip
 """The modules that a solution must not change."""
 

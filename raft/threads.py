@@ -26,12 +26,13 @@ import threading
 import traceback
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import chain, islice
-from types import CodeType, FrameType, MemberDescriptorType, TracebackType
-from typing import Any, NamedTuple, Protocol
+from itertools import chain
+from types import FrameType, MemberDescriptorType, TracebackType
+from typing import Any, Protocol
 
 import labgob
 import labrpc
+from raft.locks_in_source import locks_at
 
 _GENERATED = "<"  # begins the file names of generated code, such as "<string>" for a dataclass's methods
 _INFRASTRUCTURE = (_GENERATED, *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)))
@@ -177,7 +178,7 @@ class Stacks:
         """The lock that the thread's current line takes: the frame, the lock as the source writes it, and the lock."""
         frames = (f for f in self._frames[thread] if not f.f_code.co_filename.startswith(_INFRASTRUCTURE))
         frame = next(frames, None)
-        for path in _locks_at(frame.f_code, frame.f_lasti).taken if frame else ():
+        for path in locks_at(frame.f_code, frame.f_lasti).taken if frame else ():
             if frame and (lock := _lock(frame, path)) is not None:
                 return frame, path, lock
         return None
@@ -262,56 +263,9 @@ def _place(frame: FrameType) -> Place:
     return Place(frame.f_code.co_qualname, frame.f_code.co_filename, frame.f_lineno)
 
 
-_PATH = r"[^\W\d][\w.]*"  # such as self.mu
-_WITH = re.compile(rf"with\s+({_PATH}(?:\s*,\s*{_PATH})*)\s*:")
-_CALL = re.compile(rf"({_PATH})\.(acquire|release)\(\)\s*(?:#.*)?")
-
-
-class _Locks(NamedTuple):
-    """Locks as the source writes them, such as self.mu."""
-
-    taken: list[str]  # by the line
-    held: list[str]  # at the line
-
-
-@functools.lru_cache(maxsize=1024)
-def _locks_at(code: CodeType, instruction: int) -> _Locks:
-    """The locks at an instruction of a function. Indentation tells which `with` statements its line is in."""
-    line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
-    *before, current = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : line or 0] or [""]
-    held: list[str] = []
-    released = set()
-    level = _indentation(current)
-    for text in reversed(before):
-        statement = text.strip()
-        if not statement or statement.startswith("#"):
-            continue
-        call = _CALL.fullmatch(statement)
-        if call and call[2] == "release":
-            released.add(call[1])
-        elif _indentation(text) < level or (call and _indentation(text) == level):
-            held += [path for path in _taken_by(statement) if path not in released]
-        level = min(level, _indentation(text))
-    taken = _taken_by(current.strip())
-    block = _WITH.match(current, _indentation(current))
-    in_body = block and (column or 0) >= block.end()  # as in `with self.mu: self.step()`
-    return _Locks([], taken + held) if in_body else _Locks(taken, held)
-
-
-def _taken_by(statement: str) -> list[str]:
-    if block := _WITH.match(statement):
-        return re.findall(_PATH, block[1])
-    call = _CALL.fullmatch(statement)
-    return [call[1]] if call and call[2] == "acquire" else []
-
-
-def _indentation(text: str) -> int:
-    return len(text) - len(text.lstrip())
-
-
 def _held_in(frame: FrameType) -> Iterator[tuple[str, Any]]:
     """The locks that a frame holds at its line: as the source writes them, and the locks."""
-    for path in _locks_at(frame.f_code, frame.f_lasti).held:
+    for path in locks_at(frame.f_code, frame.f_lasti).held:
         if (lock := _lock(frame, path)) is not None:
             yield path, lock
 
