@@ -44,8 +44,7 @@ def late_votes(rng: Random) -> Iterator[Step]:
 
 def rival_candidates(rng: Random) -> Iterator[Step]:
     """The requests of candidates arrive one candidate after another, and servers restart in between."""
-    yield _requests(EVERY_ROLE)
-    yield Step("burst", commands=rng.randint(0, 1), pause=rng.choice([800, 800, 1500, 2500]))
+    yield _requests(EVERY_ROLE, pause=rng.choice([800, 800, 1500]))
     for role in rng.sample([FOLLOWER, OTHER], 2):
         yield from _maybe(rng, Step("bounce", roles=rng.choice([LEADER, _all_but(role)])))
         yield Step("release", roles=role, pause=10)
@@ -97,7 +96,8 @@ def outdated_candidates(rng: Random) -> Iterator[Step]:
     yield _replies(FOLLOWER)
     yield _requests(LEADER)
     yield _requests(EVERY_ROLE, _all_but(FOLLOWER))
-    yield Step("bounce", roles=LEADER, pause=4000)
+    yield Step("bounce", roles=LEADER, pause=900)
+    yield Step("lose", pause=3500)  # the follower's last Calls end when the candidates have begun
 
 
 def _run_ahead(commands: int) -> Iterator[Step]:
@@ -158,16 +158,35 @@ def busy_service(rng: Random) -> Iterator[Step]:
 def conflicting_log(rng: Random) -> Iterator[Step]:
     """A deposed leader with a long log returns, gets only some kinds of messages, and times out first."""
     yield Step("cut", roles=LEADER)
-    yield Step("burst", roles=LEADER, commands=rng.choice([3, 9, 15]), pause=ELECTION)
-    yield Step("burst", commands=rng.choice([2, SNAPSHOT]), pause=200)
-    if rng.random() < 0.3:
-        yield Step("bounce", pause=ELECTION)  # the next leader begins at the end of its own log
-    else:
-        yield rng.choice([_requests(EVERY_ROLE, LEADER, "AppendEntries"), _replies(LEADER)])
-        yield _requests(LEADER)
+    yield Step("burst", roles=LEADER, commands=rng.choice([3, 15, 15]), pause=ELECTION)
+    yield Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]), pause=200)
+    yield rng.choice([_requests(EVERY_ROLE, LEADER, "AppendEntries"), _replies(LEADER)])
+    yield _requests(LEADER)
     yield Step("join_all", pause=rng.choice([300, 1200, 1200]))
     yield Step("stop_holding")
     yield from _maybe(rng, Step("cut", pause=ELECTION))
+
+
+def conflict_after_snapshot(rng: Random) -> Iterator[Step]:
+    """A leader backs up through a conflict that reaches back to a snapshot, perhaps while it takes the next one."""
+    first, second, third = rng.choice([(SNAPSHOT, SNAPSHOT, 0), (0, 2, 18)])
+    yield Step("burst", commands=first, pause=150)
+    yield Step("cut", roles=LEADER)
+    yield Step("burst", roles=LEADER, commands=15, pause=ELECTION)
+    yield Step("burst", commands=second, pause=200)
+    yield Step("bounce", pause=ELECTION)  # the next leader begins at the end of its own log
+    yield _replies(LEADER)
+    yield Step("join_all", pause=150)
+    yield Step("burst", commands=third, pause=150)
+
+
+def forgotten_term(rng: Random) -> Iterator[Step]:
+    """A server learns a term without voting in it, restarts, and then gets the requests of older terms."""
+    yield _requests(EVERY_ROLE)
+    yield Step("burst", pause=rng.choice([2500, 3500]))
+    yield Step("release", roles=FOLLOWER, pause=10)
+    yield Step("bounce", roles=LEADER)
+    yield Step("release", roles=OTHER, pause=10)
 
 
 def two_lost_leaders(rng: Random) -> Iterator[Step]:
@@ -228,6 +247,8 @@ PATTERNS = (
     *[Pattern(lagging_follower, (3,), "2D 3B")] * 3,
     Pattern(busy_service, (3,), "2D"),
     Pattern(late_acknowledgement, (3,), "2D"),
+    Pattern(conflict_after_snapshot, (3,), "2D"),
+    Pattern(forgotten_term, (3,), "2C 2D"),
     Pattern(two_lost_leaders, (3,), "2B 2C 2D"),
     Pattern(conflicting_log, (3,), "2B 2C 2D 3A 3B"),
     Pattern(conflicting_log, (3,), "2D"),
