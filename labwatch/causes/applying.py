@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Iterator
 
 from labwatch import journal as j
@@ -17,7 +18,7 @@ from labwatch.causes.common import (
     unsent,
     where,
 )
-from labwatch.trial_index import Call, TrialIndex
+from labwatch.trial_index import Call, Server, TrialIndex
 from raft.differences import short_repr
 
 
@@ -75,9 +76,9 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
             continue
         for incarnation, applied in known.applied.items():
             put = [e for e in known.applied_snapshots if e.incarnation == incarnation]
-            restored = next((e.snapshot for e in reversed(known.saves) if e.incarnation < incarnation), 0)
-            covered = {snapshot.index for snapshot in made if snapshot.size == restored > 0}
-            expected = {end + 1 for end in covered} if restored else {1}
+            sizes = _restored_sizes(known, incarnation)
+            covered = {snapshot.index for snapshot in made if snapshot.size and snapshot.size in sizes}
+            expected = {end + 1 for end in covered} | ({1} if 0 in sizes else set())
             last = 0
             for time, index in applied:
                 ends = {snapshot.index for snapshot in put if snapshot.time <= time and snapshot.index >= last}
@@ -85,6 +86,19 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
                 if expected and index not in expected:
                     yield _describe_gap(trial, server, incarnation, time, index, max({last} | ends), sorted(covered))
                 last, expected = index, {index + 1}
+
+
+def _restored_sizes(server: Server, incarnation: int) -> set[int]:
+    """The sizes (bytes) of the snapshots with which an incarnation may have started; 0 stands for none.
+
+    The harness copies the saved state shortly after a crash, so a later save of the old instance may be lost.
+    """
+    sizes = {0}
+    for saved in server.saves:
+        if saved.incarnation < incarnation:
+            is_certain = saved.time < server.crashes.get(saved.incarnation, math.inf)
+            sizes = {saved.snapshot} if is_certain else sizes | {saved.snapshot}
+    return sizes
 
 
 def _describe_gap(

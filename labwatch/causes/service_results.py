@@ -135,10 +135,11 @@ def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) ->
 
 
 def write_returned_early(service: ServiceIndex) -> Iterator[str]:
-    """The history is wrong, and a write on a key without a linear order returned before any server had applied it."""
+    """The test found a wrong result on a key, and a write on that key returned before any server had applied it."""
     for write in service.evidence.history if service.shows_operations() else ():
         is_finished = write.kind != "Get" and write.returned < math.inf
-        if is_finished and write.key == service.evidence.wrong_key and not _is_committed(service, write):
+        is_wrong = write.key == service.evidence.wrong_key or service.trial.failed_with(f"Get({write.key}): expected")
+        if is_finished and is_wrong and not _is_committed(service, write):
             yield from _explain_early_return(service, write)
 
 
@@ -209,14 +210,16 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
         confirmations += [
             _status(call.reply, other) for call in calls if call is last and _is_committed(service, other)
         ]
+    if status == max(confirmations[-100:], key=confirmations.count, default=None):
+        return  # the usual confirmation
     if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
         yield f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}: {question}"
 
 
 def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
-    """The strings and flags of a reply, without the result of a Get."""
-    fields = fields_of(reply).items()
-    return {name: value for name, value in fields if type(value) in (str, bool) and value != operation.value}
+    """The strings, flags and error numbers of a reply, without the result of a Get."""
+    fields = {name: value for name, value in fields_of(reply).items() if value != operation.value}
+    return {name: value for name, value in fields.items() if type(value) in (str, bool) or "err" in name.lower()}
 
 
 def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
@@ -232,9 +235,9 @@ def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> 
     if answer is None:
         return
     server, reached = answer.server, _last_applied(service, answer.server, answer.ended)
-    if answer.reply is not None and any(entry.index <= reached for entry in service.applied_entries(get)):
-        return
     yield from _clerk_gave_up(service, get)
+    if any(entry.index <= reached for entry in service.applied_entries(get)):
+        return
     if started := [entry for entry in service.entries(get) if entry.took.server == server]:
         when = _instead_of_waiting(service, started[-1], answer.ended)
         yield f"{get} is wrong, and server {server} answered it {when}"

@@ -411,6 +411,18 @@ def test_entry_that_does_not_follow_the_snapshot_on_apply_channel() -> None:
     assert said.endswith("server 1 put index 12 on applyCh after index 10")
 
 
+def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
+    trial = FakeTrial()
+    for index in (10, 20):
+        trial.journal.made_snapshot(1, 1, index, b"s" * index)
+        trial.journal.saved(1, 1, b"state", b"s" * index)
+        if index == 10:
+            trial.journal.crashed(1)
+    trial.journal.started(1, 2, [])
+    trial.journal.applied(1, 2, ApplyMsg(True, "a", 11))
+    assert not any(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([])))))
+
+
 def test_leader_that_sends_ahead_of_replies_may_go_back_after_a_loss() -> None:
     trial = FakeTrial()
     trial.append(0, 1, 1, entries="1a")

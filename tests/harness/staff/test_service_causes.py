@@ -75,6 +75,10 @@ MISTAKES = {
         {'args, reply) and reply.Err != ErrWrongLeader:\n                return\n': "args, reply):\n                return\n"},
         "TestBasic3A", r"had Err='ErrWrongLeader': does the clerk retry",
     ),
+    "confirms after its timeout": (
+        {"committed = self.commit(": "committed = self.rf.GetState()[1]\n        self.commit(", "PATIENCE = 1.0": "PATIENCE = 1.5"},
+        "TestOnePartition3A", r"Put\('1', '15'\) .* no applied entry contains it: server \d answered (at|after) ",
+    ),
     "asks one server only": (
         {"(self.leader + 1) % len(self.servers)": "0"}, "TestBasic3A", r"to server \d, while server \d led: does it try every server",
     ),
