@@ -19,6 +19,7 @@ MIN_TIMEOUT = 0.14  # s; no election timeout is shorter
 MAX_DECISION_TIME = 0.03  # s from a timeout to its election, in which a vote may still be granted
 STEADY = 0.35  # s of undisturbed heartbeats. A Raft may notice a timeout, and then wait for up to 0.3 s.
 MIN_TIMEOUTS, MAX_GROWTH = 3, 4  # after so many timeouts, the next one is at most so many times the longest
+MAX_HASTY = 20  # elections in a row without a timeout. A thread pool may send the requests of several at once.
 MIN_SILENCE = 2.0  # s without an election
 
 
@@ -38,6 +39,7 @@ class _Timer:
     # As a candidate.
     election: j.Sent | None = None  # the last one, until a request or a reply may have reset the timer
     timeouts: list[float] = field(default_factory=list)  # s, between such elections
+    hasty: int = 0  # how many of them in a row were too short for a timeout
     quiet_since: float = 0.0  # since then, nothing but outdated requests has happened
     outdated: int = 0  # the number of these requests
 
@@ -115,6 +117,14 @@ class Timers:
                 self._check_leader(timer, "started an election", e)
         if timer.election is not None:
             timer.timeouts.append(e.time - timer.election.time)
+        is_hasty = timer.election is not None and timer.timeouts[-1] < MIN_TIMEOUT
+        timer.hasty = timer.hasty + 1 if is_hasty and self._cluster.is_calling(e.server) else 0
+        if timer.hasty == MAX_HASTY:
+            text = (
+                f"server {e.server} started {MAX_HASTY} elections in a row until {time_of(e)}, each less than "
+                f"{MIN_TIMEOUT} s after the last; a candidate resets its election timer (Figure 2, Candidates)"
+            )
+            self._findings.warn("needless election", text)
         timer.election = e
         timer.last_heartbeat = timer.last_vote = timer.last_sent = None
 

@@ -77,6 +77,14 @@ def test_election_after_a_vote(trial: FakeTrial, wait: float, is_warned: bool) -
     assert kinds(trial) == ["needless election"] * is_warned
 
 
+@pytest.mark.parametrize(("count", "interval", "is_warned"), [(21, 0.02, True), (10, 0.02, False), (21, 0.15, False)])
+def test_elections_in_a_row(trial: FakeTrial, count: int, interval: float, is_warned: bool) -> None:
+    for term in range(1, count + 1):
+        trial.now += interval
+        trial.send(0, 1, RequestVoteArgs(term, 0), RequestVoteReply)
+    assert kinds(trial) == ["needless election"] * is_warned
+
+
 def test_leader_that_steps_down_without_a_reason_is_warned_of(trial: FakeTrial) -> None:
     send_heartbeats(trial, 5)
     trial.state(0, 1, False)
