@@ -65,6 +65,7 @@ class Attempt:
     doubts: list[str] = field(default_factory=list)  # which candidates were left out
     undecided: list[str] = field(default_factory=list)  # labels of the candidates among which a person must choose
     contests: list[list[Candidate]] = field(default_factory=list)  # the candidates that competed with each other
+    rafts: list[Path] = field(default_factory=list)  # of several uploads, those that hold the Raft which counts
 
     def rivals_of(self, file: str) -> tuple[str, set[str]] | None:
         """The key of the candidate that a person calls `file`, and its rivals' keys. None if there is none."""
@@ -88,6 +89,7 @@ def last_attempt(files: Sequence[Path], rejected: Collection[str] = ()) -> Attem
     if len(uploads) > 1:
         rafts = _rafts(uploads)
         left = _contest(attempt, rafts, rejected)
+        attempt.rafts = [raft.path for raft in left]
         if left_out := {raft.path for raft in rafts if raft not in left}:
             attempt.files = [file for file in _uploads(attempt.files) if file not in left_out]
     return attempt
@@ -142,26 +144,38 @@ def _downloads(files: Sequence[Path]) -> list[Candidate]:
 
 def _rafts(uploads: Sequence[Path]) -> list[Candidate]:
     """The uploads that hold a Raft of the student's own, except modules that another one of them imports."""
-    found = {}
+    found: dict[Candidate, Collection[str]] = {}
     for path in uploads:
-        with contextlib.suppress(Refused):
+        label = parse_name(path.name).file
+        try:
             code = _read_raft(path)
-            source = Source.of(code, "raft.py")
-            is_module = without_python_suffix(path.name) is not None and own_name(path) not in ("raft.py", "myraft.py")
-            has_make = source.defines or (b"Make" in code and (source.problem or not is_module))
-            if has_make and not source.shipped and not own_name(path).startswith("test_"):
-                digest = hashlib.sha256(code).hexdigest()
-                found[Candidate(path, (path,), digest, parse_name(path.name).file)] = source.imports
+        except Refused:  # it may be the last attempt, so an older one must not be graded in its place
+            found[Candidate(path, (path,), f"unreadable {path.name}", label)] = ()
+            continue
+        source = Source.of(code, "raft.py")
+        is_module = without_python_suffix(path.name) is not None and own_name(path) not in ("raft.py", "myraft.py")
+        has_make = source.defines or (b"Make" in code and (source.problem or not is_module))
+        if has_make and not source.shipped and not own_name(path).startswith("test_"):
+            found[Candidate(path, (path,), hashlib.sha256(code).hexdigest(), label)] = source.imports
     imported = set(itertools.chain(*found.values())) - LAB
     return [raft for raft in found if without_python_suffix(own_name(raft.path)) not in imported]
 
 
 def _read_raft(path: Path) -> bytes:
-    """The code of a Python file, or of the Raft in an archive or a folder. Raises Refused."""
+    """The code of a Python file, or of the Raft in an archive or a folder; empty if these hold no Raft.
+
+    Raises Refused if the upload cannot be read, or holds a Raft that cannot be graded.
+    """
     if without_python_suffix(path.name) is not None:
         with open_file(path, shown(path.name)) as file:
             return file.read(Copy.limits.source)
     with scratch_folder() as scratch:
         copy = Copy(scratch)
-        solution = scratch / choose_solution(copy, copy_submission([path], copy)).solution
+        layout = copy_submission([path], copy)
+        try:
+            solution = scratch / choose_solution(copy, layout).solution
+        except Refused:
+            if any(b"def Make" in file.read_bytes() for file in scratch.rglob("*.py") if file.is_file()):
+                raise
+            return b""
         return (solution / "__init__.py" if solution.is_dir() else solution).read_bytes()

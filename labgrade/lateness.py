@@ -32,7 +32,7 @@ def questions_about_lateness(submissions: Iterable[Submission], matches: Matches
     for s in (s for s in submissions if not s.decided):
         students = matches.students.get(s.name, ())
         is_told = any(student.late is not None for student in students)
-        if s.late and (doubt := _reason_to_be_in_time(students)):
+        if s.late and (doubt := _reason_to_be_in_time(s, students)):
             yield f"{s.name} counts as late, but {doubt}: decide with --on-time or --late"
         elif is_told and s.is_newer_than_list:
             newer.append(s.name)
@@ -44,7 +44,13 @@ def questions_about_lateness(submissions: Iterable[Submission], matches: Matches
         yield f"the class list has no time in a column Submitted for {listed(without_time)}: these count as in time"
 
 
-def _reason_to_be_in_time(students: Sequence[Student]) -> str:
+def _reason_to_be_in_time(s: Submission, students: Sequence[Student]) -> str:
+    if s.has_punctual_raft:
+        return "the file with the Raft that is graded came in time"
+    if s.platform == "moodle" and s.rejected:
+        return "the staff has chosen one of its attempts, and the class list tells only about the last one"
+    if s.platform == "moodle" and s.assigned:
+        return "it was assigned to its student, whose row in the class list may not be about this file"
     if in_time := [student.label for student in students if student.late is False]:
         return f"the class list says that {listed(in_time)} was in time"
     if extended := [student.label for student in students if student.has_extension and student.late is None]:

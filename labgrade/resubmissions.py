@@ -88,6 +88,12 @@ def _replacing_files(stored: Submission, file: Path) -> list[Path]:
     name, files = group_files([file])[0]
     if name.platform and stored.platform and name.id != stored.id:
         raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")
+    attempt = last_attempt(files)
+    if file.is_file() and attempt.rafts and file not in attempt.rafts and not attempt.rivals_of(str(file)):
+        raise GradingError(
+            f"--file {shown(file.name)} has no Raft of the student's own: to grade it all the same, copy it to another "
+            "folder, and name the copy"
+        )
     return files
 
 

@@ -51,7 +51,8 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
     for s in submissions:
         _decide(matches, s, clues[s.name], teams)
     if unknown := [name for name, found in clues.items() if not found]:
-        matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: `assign` or `remove` each")
+        answer = "pass a newer class list to `return`, or `assign` or `remove` each"
+        matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: {answer}")
     if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues[name])]:
         whose = listed([f"{name} ({matches.students[name][0].label})" for name in guessed])
         matches.questions.append(f"check these students, whose files have only a part of the name: {whose}")
@@ -95,7 +96,8 @@ def _keep_newest(matches: Matches, rivals: Sequence[Submission]) -> None:
     for old, new in itertools.permutations(rivals, 2):
         is_same_sender = is_canvas_group or old.id == new.id or {old.name, new.name} <= matches.named_after_group
         if old.upload and new.upload and is_same_sender:
-            is_replaced = old.upload < new.upload
+            is_renamed = (old.id, old.digest) == (new.id, new.digest) and old.name < new.name  # in a later download
+            is_replaced = old.upload < new.upload or (old.upload == new.upload and is_renamed)
         else:
             is_replaced = old.name in gone and (new.name not in gone or old.replaced_by == new.name)
         if is_replaced and matches.replaced.get(new.name) != old.name:

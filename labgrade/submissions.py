@@ -48,6 +48,7 @@ class Submission:
     notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
     doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
     undecided: tuple[str, ...] = ()  # files among which a person must choose (labgrade.last_attempt)
+    has_punctual_raft: bool = False  # whether Canvas has not marked the Raft's file as late, but a newer file
     reason: str = ""  # why it cannot be graded; "" if it can
     log: str = field(default="", repr=False)  # the traceback of an unexpected error
 
@@ -105,7 +106,8 @@ def examine(name: str, files: list[Path], rejected: tuple[str, ...] = ()) -> Sub
         try:
             attempt = s.attempt
             copy.doubts += attempt.doubts
-            s = replace(s, undecided=tuple(attempt.undecided))
+            is_punctual = facts.late and any(not parse_name(raft.name).late for raft in attempt.rafts)
+            s = replace(s, undecided=tuple(attempt.undecided), has_punctual_raft=is_punctual)
             choice = choose_solution(copy, copy_submission(attempt.files, copy))
             s = replace(s, **choice._asdict(), packages=packages_of(scratch))
             s = replace(s, digest=copy.digest(), only_file=_digest_of_only_file(copy))

@@ -17,6 +17,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import html
+import re
 import shutil
 import statistics
 from collections import Counter
@@ -48,6 +49,11 @@ COLUMNS = (
 def text(value: object) -> str:
     """Escaped text for HTML."""
     return html.escape(str(value).encode(errors="replace").decode())
+
+
+def _with_code(message: str) -> str:
+    """Escaped text for HTML, in which words in backticks are code."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", text(message))
 
 
 @functools.cache
@@ -193,7 +199,7 @@ def _agenda(agenda: Agenda) -> str:
     ]
     similar = [text(", ".join(group)) for group in agenda.similar]
     return (
-        _list("Questions to answer before you upload", list(map(text, agenda.questions)))
+        _list("Questions to answer before you upload", list(map(_with_code, agenda.questions)))
         + _list("Students to contact", to_contact)
         + _list("Handed in nothing", [", ".join(text(m.to) + _mail(m) for m in agenda.missing)])
         + _list("The same code except for names, comments and layout", similar)

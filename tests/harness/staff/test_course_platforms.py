@@ -177,6 +177,7 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     assert "repeat with: pytest -m 2A -k TestMine2A" in text
     essay = next(name for name in everybody if "7001" in name)
     assert "hand in raft.py" in Page(out / essay / "feedback.html").words
+    assert (out / essay / "feedback.txt").read_text().startswith(f"{essay}: no score\n")
 
 
 def assert_anonymous_pages_contain_no_names(out: Path) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from conftest import REPOSITORY
 from small_course import FAILS, PASSES, SmallCourse
 from small_course import course as course
 
@@ -84,6 +85,53 @@ def test_other_files_of_an_attempt_are_no_rivals(course: SmallCourse, files: dic
         course.write(f"in/bosada_12_{9001 + 500 * number}_{name}", text)
     course.grade()
     assert course.upload("canvas.csv") == {"bosada": "10"}
+
+
+@pytest.mark.parametrize("is_damaged", [True, False], ids=["damaged", "syntax error"])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [("in/bosada_12_9001_raft.py", "in/bosada_LATE_12_9500_lab.zip"), (f"in/{ADA}/raft.py", f"in/{ADA}/lab.zip")],
+)
+def test_older_attempt_is_not_graded_for_one_that_cannot_be(
+    course: SmallCourse, old: str, new: str, is_damaged: bool
+) -> None:
+    course.write(old, PASSES, hours_ago=5)
+    course.write(new, "def Make(:")
+    if is_damaged:
+        Path(new).write_bytes(Path(new).read_bytes()[:40])
+    assert "Your submission could not be graded: " in course.grade()
+    assert not list(Path("out").glob("[mc]*.csv"))
+
+
+def test_grader_asks_if_only_a_report_came_late(course: SmallCourse) -> None:
+    course.write("in/bosada_12_9001_raft.py", PASSES)
+    course.write("in/bosada_LATE_12_9500_plots.zip", "print('no Raft')")
+    assert "counts as late, but the file with the Raft that is graded came in time" in course.grade()
+
+
+def test_grader_asks_about_lateness_after_going_back_to_a_punctual_attempt(course: SmallCourse) -> None:
+    course.write("in/bosada_12_9001_raft.py", PASSES)
+    course.write("in/bosada_LATE_12_9500_raft-1.py", FAILS)
+    assert "questions" not in course.grade()
+    assert "decide with --on-time or --late" in course.run("regrade", "out", "12", "--file", "raft.py")
+    assert "questions" not in course.run("return", "out", "--on-time", "12")
+    assert course.upload("canvas.csv") == {"bosada": "10"}
+
+
+def test_regrade_does_not_grade_another_file_than_the_one_that_it_is_given(course: SmallCourse) -> None:
+    course.write("in/bosada_12_9001_raft.py", FAILS)
+    course.write("in/bosada_12_9002_final.py", (REPOSITORY / "raft/raft.py").read_text())
+    course.grade()
+    said = course.run("regrade", "out", "12", "--file", "in/bosada_12_9002_final.py", status=2)
+    assert "has no Raft of the student's own" in said
+
+
+def test_file_of_a_renamed_student_counts_once(course: SmallCourse) -> None:
+    course.write("class.csv", 'Student,ID,SIS User ID,SIS Login ID,Section,Raft (1)\n"Neu, Ada",12,s1,ada,A,\n')
+    course.write("in/bosada_12_9001_raft.py", PASSES)
+    course.write("in/neuada_12_9001_raft.py", PASSES)
+    course.grade("--roster", "class.csv")
+    assert len(course.grades()) == len(course.feedback_zip()) == 1
 
 
 def test_file_that_canvas_exports_again_after_an_extension_is_in_time(course: SmallCourse) -> None:
