@@ -137,6 +137,16 @@ def lagging_follower(rng: Random) -> Iterator[Step]:
     yield from _maybe(rng, Step("bounce", roles=FOLLOWER, pause=100))
 
 
+def two_snapshots(rng: Random) -> Iterator[Step]:
+    """Two snapshots and the entries before them reach a follower in any order."""
+    yield _requests(FOLLOWER)
+    yield _requests(LEADER, FOLLOWER)
+    for _ in range(2):
+        yield Step("burst", commands=SNAPSHOT, pause=150)
+    yield from _maybe(rng, Step("slow", roles=FOLLOWER))
+    yield Step("release", roles=LEADER, pause=150)
+
+
 def late_acknowledgement(rng: Random) -> Iterator[Step]:
     """A follower gets a snapshot that covers only some of the entries which it has acknowledged."""
     yield _replies(EVERY_ROLE, LEADER)
@@ -244,7 +254,8 @@ PATTERNS = (
     Pattern(outdated_candidates, (5,), "2A 2C"),
     Pattern(server_far_behind, (3,), "2C 2D"),
     Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B"),
-    *[Pattern(lagging_follower, (3,), "2D 3B")] * 3,
+    *[Pattern(lagging_follower, (3,), "2D 3B")] * 2,
+    Pattern(two_snapshots, (3,), "2D 3B"),
     Pattern(busy_service, (3,), "2D"),
     Pattern(late_acknowledgement, (3,), "2D"),
     Pattern(conflict_after_snapshot, (3,), "2D"),

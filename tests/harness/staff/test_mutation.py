@@ -188,6 +188,7 @@ NEEDED = [
     ("forgotten_term", 3, "followNewerTerm | self.persist()", "delete", "increases monotonically"),
     ("conflict_after_snapshot", 3, "backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
     ("conflict_after_snapshot", 3, "backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
+    ("two_snapshots", 3, "InstallSnapshot | self.commitIndex = index", "delete", "IndexError"),
     ("busy_service", 3, "Snapshot | self.persist(snapshot)", "early", "apply out of order"),
     ("conflicting_log", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
     ("two_lost_leaders", 3, "backUp | if index > ", "always", "failed to reach agreement"),
