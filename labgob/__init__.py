@@ -716,8 +716,8 @@ def _allow_use_as_dict(cls: type) -> None:
     `Decode(list)` returns such instances. In earlier releases it returned dicts, which solutions convert in these ways.
     """
     names = [field.name for field in dataclasses.fields(cls)]
-    methods: dict[str, Callable[..., Any]] = {
-        "keys": lambda self: _struct(type(self)).public,
+    methods = {
+        "keys": lambda self: [name for name in names if not name.startswith("_")],
         "get": lambda self, name, default=None: getattr(self, name) if name in names else default,
         "__getitem__": lambda self, name: getattr(self, name),
     }
