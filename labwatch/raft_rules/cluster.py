@@ -44,7 +44,7 @@ class Leader:
     surely_committed: int = 0  # the same, if a majority certainly has it
 
 
-class Call(msgspec.Struct, gc=False):
+class Call(msgspec.Struct):
     """A Call in progress."""
 
     sent: j.Sent

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import json
+import weakref
 import zlib
 from dataclasses import replace
 from pathlib import Path
@@ -332,6 +334,16 @@ def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
     hold = Step("hold_requests", pause=11_000, roles=EVERY_ROLE, receivers=EVERY_ROLE)
     with_service = replace(target("3A"), service=find_service("kvraft", REPOSITORY))
     assert execute(with_service, Scenario("3A", 3, (hold,)), 1).message == ""
+
+
+def test_scenario_frees_its_rules_and_its_world() -> None:
+    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("cut", pause=200))), 1)
+    trial.run_and_check(repeatable=False)
+    assert trial.rules is not None
+    monitor = weakref.ref(trial.rules.monitor)
+    del trial
+    gc.collect()
+    assert monitor() is None
 
 
 def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: pytest.MonkeyPatch) -> None:
