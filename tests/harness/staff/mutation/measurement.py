@@ -50,7 +50,7 @@ class Measurement:
         if amount is None or not self._passes_tests(name, seed):
             return
         hunt = self.results.get(name, seed, "hunt")
-        if hunt is None or hunt.extent != amount.word:
+        if hunt is None or (hunt.finding.step == "none" and _is_longer(amount, Amount.parse(hunt.extent))):
             finding = run_hunt(self.subject, mutant, self._baseline(self.seeds[0]), seed, amount)
             self.results.add(name, seed, "hunt", amount.word, finding)
 
@@ -64,3 +64,8 @@ class Measurement:
         if seed not in self._baselines:
             self._baselines[seed] = measure_baselines(self.subject, self.tests, seed)
         return self._baselines[seed]
+
+
+def _is_longer(amount: Amount, earlier: Amount | None) -> bool:
+    """Whether a hunt may find more than an earlier one. Seconds and scenarios cannot be compared."""
+    return earlier is None or any((new or 0) > (old or 0) for new, old in zip(amount, earlier, strict=True))
