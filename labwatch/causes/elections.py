@@ -83,6 +83,12 @@ def _may_be_behind(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
     return request.sent.to in newest and last < newest[request.sent.to]
 
 
+def _is_shorter_but_newer(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
+    """Whether the log of a candidate ends in a newer term than its voter's, and may be shorter."""
+    term, index = newest.get(request.sent.to, (0, 0))
+    return (request.message.lastlogterm or 0) > term and (request.message.lastlogindex or 0) < index
+
+
 def voters_never_stand(trial: TrialIndex) -> Iterator[str]:
     """Connected servers refused older logs to the end of the trial, heard no leader, and did not ask for votes."""
     refused = _last_refusals(trial)
@@ -112,6 +118,11 @@ def _voted_before(trial: TrialIndex, refused: Sequence[Call]) -> str:
         for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
             first[voter] = min(call.term or 0, first.get(voter, call.term or 0))
     if all(call.sent.to in first and first[call.sent.to] < (call.term or 0) for call in refused):
+        if _is_shorter_but_newer(refused[0], _newest_entries(trial)):
+            return (
+                ". The candidate's log was shorter, but ended in a newer term: are logs compared by their last term "
+                "first? If they are: is votedFor cleared when the term increases?"
+            )
         question = ". These servers had voted in an older term: is votedFor cleared when the term increases"
         return f"{question}, and are logs compared by their last term first?" if trial.started else f"{question}?"
     return ""

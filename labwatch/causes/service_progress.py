@@ -161,9 +161,9 @@ def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall
     entries = [entry for entry in service.applied_entries(operation) if call.server in entry.applied]
     if entries and entries[0].applied[call.server].time < call.sent:
         yield (
-            f"{said}, though entry {entries[0].index} with this operation had come out of its applyCh at "
-            f"{at(entries[0].applied[call.server])}: is the waiting handler told of that, also for a repeated "
-            "operation, and does the clerk accept this reply?"
+            f"{said}. Entry {entries[0].index} with this operation had come out of its applyCh at "
+            f"{at(entries[0].applied[call.server])}. If that reply is right, does the clerk accept it? If it is wrong, "
+            "is the waiting handler told of the entry, also for a repeated operation?"
         )
     elif not any(entry.took.server == call.server for entry in service.entries(operation)):
         yield f"{said}, without passing it to Start: is that reply right, and does the clerk accept it?"
