@@ -121,8 +121,8 @@ def run_tests(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], s
 
 
 def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
-    """Hunt in the parts whose tests reach the change, or else in the last part. The parts share the `amount`."""
-    parts = sorted({baseline.test[-2:] for baseline in _reaching(mutant, baselines)}) or subject.parts[-1:]
+    """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
+    parts = sorted({baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]})
     with subject.copy({mutant.file: mutant.change.source}) as copy:
         return in_fork(lambda: _hunt(copy, parts, seed, amount))
 
