@@ -577,16 +577,23 @@ def _pack_alone(value: Any) -> Any:
     kind: Any = type(value)
     if kind in _PLAIN:
         return value
-    if hasattr(kind, "__dataclass_fields__") and kind not in _registered.values():
+    if _is_unregistered_dataclass(kind):
         return _struct(kind).pack(value)
     if kind is list:
-        return [_pack_alone(v) for v in value]
+        kinds = set(map(type, value))
+        is_log = len(kinds) == 1 and _is_unregistered_dataclass(kind := kinds.pop())  # a Raft saves it again and again
+        pack = _struct(kind).pack if is_log else _pack_alone
+        return [pack(v) for v in value]
     if kind is dict and all(map(_is_plain, value)):
         return {k: _pack_alone(v) for k, v in value.items()}
     try:
         return _pack_any(value)
     except TypeError:  # it contains a dataclass that is not registered, or another type
         return _pack_value(value)
+
+
+def _is_unregistered_dataclass(kind: type) -> bool:
+    return hasattr(kind, "__dataclass_fields__") and kind not in _registered.values()
 
 
 def _pack_any(value: Any) -> Any:
