@@ -55,6 +55,12 @@ def silent_winner(rng: Random) -> Iterator[Step]:
     yield _requests(EVERY_ROLE, method="AppendEntries", pause=rng.choice([2000, 3000]))
 
 
+def power_cut(rng: Random) -> Iterator[Step]:
+    """All servers restart at once, so that a service has only what it has saved."""
+    yield Step("wait", pause=rng.choice([300, 1000]))
+    yield Step("bounce", roles=EVERY_ROLE, pause=ELECTION)
+
+
 def old_leader(rng: Random) -> Iterator[Step]:
     """The requests of a leader arrive after the next election, perhaps at servers that have restarted."""
     yield from _maybe(rng, Step("cut", roles=FOLLOWER), Step("burst", commands=SNAPSHOT, pause=200))
@@ -256,6 +262,7 @@ PATTERNS = (
     Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B"),
     *[Pattern(lagging_follower, (3,), "2D 3B")] * 2,
     Pattern(two_snapshots, (3,), "2D 3B"),
+    *[Pattern(power_cut, (3,), "3A 3B")] * 2,
     Pattern(busy_service, (3,), "2D"),
     Pattern(late_acknowledgement, (3,), "2D"),
     Pattern(conflict_after_snapshot, (3,), "2D"),

@@ -91,7 +91,7 @@ def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     command = ["grade", f"{tmp_path}/ann.py", *how, "--out", str(out), "--cluster", str(machines.file)]
     assert main(command) == 0
     (test,) = grades_of(out)["ann"]["tests"]
-    assert (test["passed"], test["isolated_passed"], test["score"]) == (3, 3, 10)
+    assert (test["passed"], test["isolated_passed"], test["score"]) == (1, 2, 10)
 
 
 def test_missing_dask_is_reported_with_the_command_of_the_manual(

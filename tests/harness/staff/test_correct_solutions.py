@@ -1,11 +1,12 @@
 """Tests that correct Rafts pass the lab, however they are written.
 
-Each Raft runs each test of lab 2 once, and all checks look at that run: the lab's verdict, warnings, the paper's rules
+Each Raft runs the tests of lab 2 once, and all checks look at that run: the lab's verdict, warnings, the paper's rules
 and, in some tests, the race detector. Other tests run with isolated servers.
 """
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -30,6 +31,7 @@ FILES = {
 ISOLATED = {"TestInitialElection2A", "TestBasicAgree2B", "TestPersist32C", "TestSnapshotInit2D"}
 WITH_RACES = {"TestManyElections2A", "TestRejoin2B", "TestUnreliableChurn2C", "TestSnapshotInstallUnCrash2D"}
 QUICK = {*ISOLATED, "TestManyElections2A", "TestRejoin2B", "TestPersist12C", "TestSnapshotInstallUnreliable2D"}
+REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has the steps of TestUnreliableChurn2C
 
 UNCHECKED = {  # the rules about logs that do not apply to a style
     "events": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
@@ -43,8 +45,13 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-@pytest.mark.parametrize("test", [t if t in QUICK else pytest.param(t, marks=pytest.mark.release) for t in FILES])
-@pytest.mark.parametrize("raft", RAFTS, ids=lambda path: path.stem)
+def runs() -> Iterator[object]:
+    for raft, test in itertools.product(RAFTS, FILES):
+        if test != REFERENCE_ONLY or raft == RAFTS[0]:
+            yield pytest.param(raft, test, id=f"{raft.stem}-{test}", marks=[] if test in QUICK else pytest.mark.release)
+
+
+@pytest.mark.parametrize(("raft", "test"), list(runs()))
 def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
     lines: list[str] = []
     kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial

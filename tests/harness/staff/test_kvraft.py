@@ -216,7 +216,7 @@ def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MOST_RUNS", 10)
     service = find_service(str(SERVICES / "starts_without_its_snapshot.py"), HOME)
     target = Target(solution.find("raft/raft.py", HOME), "3B", service=service)
-    found = Hunt(target, 1, Amount(scenarios=60)).run()
+    found = Hunt(target, 1, Amount(scenarios=20)).run()
     assert found is not None
     assert found.outcome.message.startswith("history is not linearizable")
     assert found.outcome.lines[-1] == "cfg.finish_clients()"
