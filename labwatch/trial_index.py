@@ -34,7 +34,7 @@ PARTITION = re.compile(r"partition (.*) from (.*)")  # the note that precedes th
 
 @dataclass
 class ServiceEvidence:
-    """What the harness of lab 3 has recorded besides the journal."""
+    """The records of lab 3's harness that are not in the journal."""
 
     source: Source  # of the service
     history: Sequence[Operation]

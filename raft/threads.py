@@ -69,7 +69,7 @@ class AwaitedLock:
 
 @dataclass(frozen=True)
 class ThreadFacts:
-    """What a thread does at one moment."""
+    """The place and the locks of a thread at one moment."""
 
     name: str  # such as "server 2 ticker"
     ident: int

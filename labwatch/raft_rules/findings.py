@@ -1,4 +1,4 @@
-"""What the rules have found in one trial: violations, warnings, hints, and rules that cannot be checked."""
+"""The findings of the rules in one trial: violations, warnings, hints, and rules that cannot be checked."""
 
 from __future__ import annotations
 

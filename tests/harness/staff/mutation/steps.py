@@ -32,7 +32,7 @@ from .subject import Copy, Mutant, Subject, test_file
 
 Step = Literal["crash", "lab", "paper", "warning", "hunt", "none"]
 STEPS: tuple[Step, ...] = get_args(Step)
-"""What catches a change, in the order of preference. A crash is an exception or an endless loop in a lab test."""
+"""The ways to catch a change, in the order of preference. A crash is an exception or an endless loop in a lab test."""
 
 CRASHES = ("died", "import", "spin", "memory")  # causes
 STALL_FACTOR, STALL_SECONDS = 10, 2.0  # a trial stalls after this multiple of its usual processor time, plus seconds
