@@ -244,6 +244,9 @@ class Shims:
             def set(self) -> None:
                 self._flag = True
 
+            def clear(self) -> None:
+                self._flag = False
+
             def is_set(self) -> bool:
                 s.point("look at an Event")
                 return self._flag
