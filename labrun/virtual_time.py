@@ -14,12 +14,13 @@ import pickle
 import re
 import subprocess
 import sys
+import traceback
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import KW_ONLY, dataclass, field, replace
 from operator import attrgetter
-from types import FrameType
+from types import FrameType, TracebackType
 from typing import Any
 
 from labrun import HOME, LAB
@@ -105,6 +106,7 @@ class VirtualTrial(TrialRun):
             self.calls = LockedCalls()
             self.journal.calls = self.calls.examine
         context = ExitStack()
+        context.enter_context(replaced(sys, "excepthook", _warn_of_crash))
 
         def make_config(*args: Any, **kwargs: Any) -> Config:
             nonlocal harness
@@ -233,6 +235,12 @@ class VirtualTrial(TrialRun):
         difference = compare(json.loads(json.dumps(self.events)), json.loads(again.stdout))
         if difference:
             raise LabFailure("the solution is not deterministic", difference, cause="repeat")
+
+
+def _warn_of_crash(kind: type[BaseException], error: BaseException, tb: TracebackType | None) -> None:
+    """Warn of an exception in a thread that `_thread` has started, as pytest does on real threads."""
+    text = "".join(traceback.format_exception(kind, error, tb))
+    warnings.warn(f"Exception ignored in a thread that _thread has started:\n{text}", RuntimeWarning, stacklevel=1)
 
 
 @contextmanager

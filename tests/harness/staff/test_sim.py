@@ -146,6 +146,16 @@ def test_loop_that_never_waits_is_named_although_the_test_passes(lab: Lab) -> No
     result.stdout.fnmatch_lines(["  warning: the loop at raft.py:13, in poll, never waits*"])
 
 
+def test_crash_in_a_low_level_thread_gives_a_warning(lab: Lab) -> None:
+    lab.variant(
+        "    def boot(self):\n        _thread.start_new_thread(lambda: 1 / 0, ())\n        super().boot()\n",
+        top="import _thread",
+    )
+    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A")
+    assert result.ret == pytest.ExitCode.OK
+    result.stdout.fnmatch_lines(["*RuntimeWarning: Exception ignored in a thread*", "*ZeroDivisionError*"])
+
+
 def test_thread_running_after_kill_is_reported(lab: Lab) -> None:
     lab.variant(
         "    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
