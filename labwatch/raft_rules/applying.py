@@ -13,6 +13,8 @@ from labwatch.raft_rules.findings import Findings, time_of
 from labwatch.raft_rules.logs import Logs
 from labwatch.raft_rules.newer_terms import REACTION_TIME
 
+MAX_APPLY_TIME = 1.0  # s in which a follower puts something on applyCh if it has a snapshot to put there
+
 
 @dataclass(slots=True)
 class _Snapshot:
@@ -24,10 +26,12 @@ class _Snapshot:
     size_before: int  # of the saved snapshot, in bytes
     applied: j.AppliedSnapshot | None = None
     saved: j.Saved | None = None
+    due_since: float | None = None  # s; since then, heartbeats have confirmed it, and nothing was put on applyCh
 
 
 @dataclass(slots=True)
 class _Instance:
+    covered: int = 0  # the highest index that its service may have, from a saved snapshot or from applyCh
     newest: j.Applied | None = None  # the entry with the highest index that it has applied
     older_snapshot: j.AppliedSnapshot | None = None  # which it has put on applyCh after this entry
     snapshot: _Snapshot | None = None  # the newest one that it has received
@@ -43,7 +47,7 @@ class Applying:
         self._snapshot_sizes: dict[int, int] = defaultdict(int)  # by server: the bytes of its saved snapshot
 
     def see_start(self, e: j.Start) -> None:
-        self._instances.pop(e.server, None)
+        self._instances[e.server] = _Instance(covered=self._cluster.snapshot_of[e.server])
 
     def see_began(self, call: Call, e: j.Began) -> None:
         """Note a request of a leader. If its indices cannot be read, it may bring any entry."""
@@ -56,8 +60,36 @@ class Applying:
             term = number_of(args.sent, "lastincludedterm")
             instance.snapshot = _Snapshot(last, term, call.term, self._snapshot_sizes[e.server])
 
-    def see_applied(self, e: j.Applied) -> None:
+    def see_success(self, call: Call, e: j.Began) -> None:
+        """Figure 13, rule 8: "Reset state machine using snapshot contents". A live instance has accepted AppendEntries.
+
+        A Raft may apply only when its leader calls, so the time counts from a request that confirms the snapshot.
+        """
         instance = self._instances[e.server]
+        snapshot = instance.snapshot
+        if snapshot is None or snapshot.saved is None or instance.covered >= snapshot.index:
+            return
+        if min(call.args.prevlogindex or 0, call.args.leadercommit or 0) < snapshot.index:
+            return
+        if snapshot.due_since is None:
+            snapshot.due_since = e.time
+        elif e.time > snapshot.due_since + MAX_APPLY_TIME and self._cluster.virtual and self._logs.trusts_indices:
+            text = (
+                f"server {e.server} saved its leader's snapshot up to index {snapshot.index} at "
+                f"{time_of(snapshot.saved)}, and had not put it on applyCh by {time_of(e)}; InstallSnapshot must wake "
+                "the thread that applies, and the service must keep reading (Figure 13, rule 8)"
+            )
+            self._findings.warn("snapshot not applied", text)
+
+    def _see_put(self, e: j.Applied | j.AppliedSnapshot) -> _Instance:
+        instance = self._instances[e.server]
+        instance.covered = max(instance.covered, e.index)
+        if instance.snapshot is not None:
+            instance.snapshot.due_since = None
+        return instance
+
+    def see_applied(self, e: j.Applied) -> None:
+        instance = self._see_put(e)
         if instance.newest is None or e.index > instance.newest.index:
             instance.newest, instance.older_snapshot = e, None
             self._check_majority(e)
@@ -92,7 +124,7 @@ class Applying:
         self._findings.report("installs an old snapshot", message, newest, snapshot)
 
     def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        instance = self._instances[e.server]
+        instance = self._see_put(e)
         if instance.newest is not None and e.index < instance.newest.index:
             instance.older_snapshot = e
         if instance.snapshot is not None and instance.snapshot.index == e.index:

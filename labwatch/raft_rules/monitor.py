@@ -200,6 +200,8 @@ class Monitor:
             reply = self._cluster.read_reply(call, e.reply)
             self._terms.see_handled(call, call.began, reply, e)
             self._timers.see_handled(call, call.began, reply)
+            if call.kind == "append" and reply.success:
+                self._applying.see_success(call, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
         if call := self._cluster.calls.pop(e.call, None):

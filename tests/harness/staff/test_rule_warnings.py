@@ -7,7 +7,7 @@ from dataclasses import make_dataclass
 import pytest
 
 from raft.raft import InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
-from test_raft_rules import FakeTrial, PlainReply, appending
+from test_raft_rules import FakeTrial, PlainReply, appending, apply_snapshot
 
 
 @pytest.fixture
@@ -182,3 +182,39 @@ def test_reply_need_not_have_a_field_for_the_term(trial: FakeTrial) -> None:
     trial.call(0, 1, InstallSnapshotArgs(2, 0, 9, 1, b"s"), make_dataclass("Reply", [("Done", bool, False)])())
     trial.journal.ended_trial()
     assert not kinds(trial)
+
+
+# --- snapshots ---
+
+
+@pytest.mark.parametrize(
+    ("then", "is_warned"),
+    [
+        ("nothing", True),
+        ("applies it", False),
+        ("restarts", False),
+        ("is busy with older entries", False),
+        ("hears nothing for long", False),
+        ("has not saved it", False),
+    ],
+)
+def test_saved_snapshot_must_be_applied(trial: FakeTrial, then: str, is_warned: bool) -> None:
+    trial.offer(0, "a", 1, 1)
+    trial.append(0, 2, 1, entries="1a")
+    trial.journal.made_snapshot(0, 1, 20, b"s")
+    request = trial.send(0, 1, InstallSnapshotArgs(1, 0, 20, 1, b"s"), InstallSnapshotReply)
+    trial.arrive(request)
+    if then != "has not saved it":
+        trial.journal.saved(1, 1, b"state", b"s")
+    trial.answer(request, InstallSnapshotReply(1))
+    if then == "applies it":
+        apply_snapshot(trial, 1, 20)
+    if then == "restarts":
+        trial.restart(1)
+    for index in range(1, 15):
+        trial.now += 0.1
+        if then == "is busy with older entries":
+            trial.apply(1, index, "a")
+        if then != "hears nothing for long" or index > 10:
+            trial.append(0, 1, 1, prev=20, commit=20, saves=False)
+    assert kinds(trial) == ["snapshot not applied"] * is_warned
