@@ -10,11 +10,12 @@ does. This needs a fifth of the runs of Hypothesis, which does not know steps.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import itertools
+from collections.abc import Iterator
 from dataclasses import replace
 from random import Random
 
-from labrun.hunt.patterns import EVERY_ROLE, draw_pattern
+from labrun.hunt.patterns import EVERY_ROLE, Pattern, patterns_of
 from labrun.hunt.scenario import Scenario, Step
 
 SERVERS = (3, 3, 3, 3, 3, 4, 5, 5, 5, 7)
@@ -22,7 +23,6 @@ PAUSES = (0, 0, 0, 1, 3, 10, 30, 100, 300, 300, 600, 1000)  # ms
 FIRST_PAUSES = (0, 300, 600, 1000, 1000, 1000)  # ms; there is usually a leader after one second
 LOOK_SHARE, LOOK_PAUSE = 0.3, 300  # in this share of the scenarios, a `look` follows each pause of so many ms
 MEAN_STEPS, MAX_STEPS = 8, 40
-PATTERN_SHARE = 0.6
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
 LONG_PAUSE = 1000  # ms, which replaces several pauses
 MAX_BURST = {"2A": 0, "2B": 4, "2C": 4, "2D": 12, "3A": 0, "3B": 0}
@@ -46,10 +46,7 @@ KINDS = {
 
 
 def generate(rng: Random, part: str) -> Scenario:
-    if rng.random() < PATTERN_SHARE:
-        servers, pattern = draw_pattern(rng, part)
-        scenario = Scenario(part, servers, (Step("wait", pause=1000), *_possible(pattern, part)))
-        return vary(rng, scenario) if rng.random() < 0.5 else scenario
+    """Return a scenario of random steps."""
     kinds = [kind for kind in KINDS[part] if rng.random() < 0.5] or list(KINDS[part])
     count = min(int(rng.expovariate(1 / MEAN_STEPS)) + 1, MAX_STEPS)
     steps = [Step("wait", pause=rng.choice(FIRST_PAUSES))]
@@ -69,8 +66,22 @@ def _random_step(rng: Random, kind: str, part: str) -> Step:
     return Step(kind, pause=step.pause, roles=senders, receivers=receivers, method=rng.choice(METHODS))
 
 
-def _possible(steps: Iterable[Step], part: str) -> list[Step]:
-    """Replace the steps that a part does not have by their pauses."""
+def pattern_scenarios(rng: Random, part: str) -> Iterator[Scenario]:
+    """Yield scenarios without end, in rounds that contain each pattern of the part. Every second round is varied."""
+    patterns = patterns_of(part)
+    for is_varied in itertools.cycle([False, True]):
+        for pattern in rng.sample(patterns, len(patterns)):
+            scenario = from_pattern(rng, pattern, part)
+            yield vary(rng, scenario) if is_varied else scenario
+
+
+def from_pattern(rng: Random, pattern: Pattern, part: str) -> Scenario:
+    return Scenario(part, rng.choice(pattern.servers), (Step("wait", pause=1000), *_steps_of(rng, pattern, part)))
+
+
+def _steps_of(rng: Random, pattern: Pattern, part: str) -> list[Step]:
+    """Draw the steps of a pattern. Steps that the part does not have are replaced by their pauses."""
+    steps = Step("cast"), *pattern.steps(rng)
     return [step if step.kind in KINDS[part] else Step("wait", pause=step.pause) for step in steps]
 
 
@@ -80,7 +91,7 @@ def vary(rng: Random, scenario: Scenario) -> Scenario:
     for _ in range(rng.randint(1, 3)):
         change, place = rng.choice(["add", "add", "add", "pause", "remove", "pattern"]), rng.randint(0, len(steps))
         if change == "pattern":
-            steps += _possible(draw_pattern(rng, part)[1], part)
+            steps += _steps_of(rng, rng.choice(patterns_of(part)), part)
         elif change == "add" or place == len(steps):
             steps.insert(place, _random_step(rng, rng.choice(KINDS[part]), part))
         elif change == "pause":

@@ -16,6 +16,7 @@ LEADER, FOLLOWER, OTHER = 1, 2, 4  # roles, at the beginning of a pattern
 EVERY_ROLE = 127
 ELECTION = 1200  # ms, in which a majority without a leader usually elects one
 SNAPSHOT = 11  # so many commands make the services take a snapshot
+FIRST_SNAPSHOT = 9  # the last index of their first one
 
 
 def _all_but(roles: int) -> int:
@@ -32,6 +33,18 @@ def _replies(senders: int, receivers: int = EVERY_ROLE, method: str = "", pause:
 
 def _maybe(rng: Random, *steps: Step) -> tuple[Step, ...]:
     return steps if rng.random() < 0.5 else ()
+
+
+def _hold_only(*holds: Step) -> Iterator[Step]:
+    """Hold these messages from now on, in place of the earlier kinds."""
+    yield Step("stop_holding")
+    yield from holds
+
+
+def _lose_held(pause: int = 0) -> Iterator[Step]:
+    """Lose the held messages, and let new ones pass."""
+    yield Step("stop_holding")
+    yield Step("lose", pause=pause)
 
 
 def late_votes(rng: Random) -> Iterator[Step]:
@@ -161,6 +174,38 @@ def late_acknowledgement(rng: Random) -> Iterator[Step]:
     yield Step("release", roles=OTHER, pause=200)
 
 
+def late_entries(rng: Random) -> Iterator[Step]:
+    """A follower catches up, and then gets an old snapshot, and later entries with an old LeaderCommit."""
+    yield _replies(EVERY_ROLE, LEADER)
+    yield Step("burst", commands=SNAPSHOT, pause=130)
+    yield _requests(LEADER)
+    yield Step("burst", commands=rng.randint(1, 3), pause=130)
+    yield Step("release", roles=OTHER, pause=130)  # the leader commits only the first burst
+    yield from _hold_only(_requests(LEADER, OTHER), _replies(FOLLOWER, method="AppendEntries", pause=130))
+    yield Step("release", roles=LEADER, pause=150)
+
+
+def only_a_snapshot(rng: Random) -> Iterator[Step]:
+    """A follower catches up by a snapshot that no entry follows."""
+    yield _requests(LEADER, FOLLOWER)
+    yield Step("burst", commands=FIRST_SNAPSHOT, pause=rng.choice([150, 250]))
+    yield from _lose_held(pause=2000)
+
+
+def refused_snapshot(rng: Random) -> Iterator[Step]:
+    """A follower refuses a snapshot of an older term, and the refusal arrives when its sender leads again."""
+    yield _requests(LEADER, FOLLOWER)
+    yield Step("burst", commands=SNAPSHOT, pause=200)
+    yield from _lose_held()
+    yield _requests(LEADER, FOLLOWER, "InstallSnapshot", pause=250)
+    yield from (_requests(OTHER), _replies(FOLLOWER), _requests(LEADER, FOLLOWER, pause=900))
+    yield Step("release", roles=LEADER, pause=50)
+    yield from _hold_only(_requests(OTHER), _replies(FOLLOWER), _requests(LEADER, FOLLOWER, "InstallSnapshot"))
+    yield Step("wait", pause=rng.choice([1200, 2000]))
+    yield Step("release", roles=FOLLOWER, pause=50)
+    yield from _lose_held()
+
+
 def busy_service(rng: Random) -> Iterator[Step]:
     """A snapshot arrives while the follower's service is still busy with older entries."""
     yield Step("slow", roles=FOLLOWER)
@@ -183,17 +228,41 @@ def conflicting_log(rng: Random) -> Iterator[Step]:
     yield from _maybe(rng, Step("cut", pause=ELECTION))
 
 
+def snapshot_over_conflict(rng: Random) -> Iterator[Step]:
+    """A deposed leader with a long log refuses entries, gets only a snapshot, and times out."""
+    yield from (_requests(LEADER), _requests(EVERY_ROLE, LEADER))
+    yield Step("burst", roles=LEADER, commands=15, pause=ELECTION)
+    yield Step("burst", commands=SNAPSHOT, pause=200)
+    yield from _lose_held()
+    yield from (_requests(LEADER), _replies(LEADER, pause=150))
+    yield from _hold_only(_requests(LEADER), _requests(EVERY_ROLE, LEADER, "AppendEntries"))
+    yield Step("release", roles=LEADER, pause=rng.choice([1200, 2000]))
+
+
 def conflict_after_snapshot(rng: Random) -> Iterator[Step]:
-    """A leader backs up through a conflict that reaches back to a snapshot, perhaps while it takes the next one."""
-    first, second, third = rng.choice([(SNAPSHOT, SNAPSHOT, 0), (0, 2, 18)])
-    yield Step("burst", commands=first, pause=150)
+    """A leader backs up through a conflict that reaches back to a snapshot."""
+    yield from _late_refusal(before=SNAPSHOT, between=SNAPSHOT)
+
+
+def snapshot_after_conflict(rng: Random) -> Iterator[Step]:
+    """A leader gets a refusal when a snapshot has replaced the entries in conflict."""
+    between = rng.randint(1, 3)
+    yield from _late_refusal(before=0, between=between)
+    yield Step("burst", commands=rng.choice([10, 20]) - between, pause=rng.choice([10, 60]))
+
+
+def _late_refusal(before: int, between: int) -> Iterator[Step]:
+    """The first leader returns with a conflicting log to the third one, and its refusals are held.
+
+    The first leader commits `before` commands, and the second one `between`.
+    """
+    yield Step("burst", commands=before, pause=150)
     yield Step("cut", roles=LEADER)
     yield Step("burst", roles=LEADER, commands=15, pause=ELECTION)
-    yield Step("burst", commands=second, pause=200)
+    yield Step("burst", commands=between, pause=200)
     yield Step("bounce", pause=ELECTION)  # the next leader begins at the end of its own log
     yield _replies(LEADER)
     yield Step("join_all", pause=150)
-    yield Step("burst", commands=third, pause=150)
 
 
 def forgotten_term(rng: Random) -> Iterator[Step]:
@@ -215,6 +284,19 @@ def two_lost_leaders(rng: Random) -> Iterator[Step]:
     yield Step("join", roles=LEADER, pause=1500)
     yield from _maybe(rng, Step("cut", roles=LEADER), Step("join", roles=_all_but(LEADER), pause=1500))
     yield from _maybe(rng, Step("burst_everywhere", pause=150))
+
+
+def figure_8(rng: Random) -> Iterator[Step]:
+    """A leader brings entries of its earlier term to a majority, and the next leader replaces them (Figure 8)."""
+    for commands in (rng.randint(2, 4), 1):
+        # The leader reaches nobody and hears no successor. So it gets ahead in terms, and wins once it is heard.
+        yield from (_requests(LEADER), _requests(EVERY_ROLE, LEADER, "AppendEntries"))
+        yield Step("burst", roles=LEADER, commands=commands, pause=2000)
+        yield from _lose_held()
+        yield Step("cast")
+    yield _requests(EVERY_ROLE, FOLLOWER, "AppendEntries", pause=ELECTION)
+    yield from _maybe(rng, Step("stop_holding", pause=300))
+    yield Step("burst_everywhere", pause=150)
 
 
 def minority(rng: Random) -> Iterator[Step]:
@@ -265,18 +347,21 @@ PATTERNS = (
     *[Pattern(power_cut, (3,), "3A 3B")] * 2,
     Pattern(busy_service, (3,), "2D"),
     Pattern(late_acknowledgement, (3,), "2D"),
+    Pattern(late_entries, (3,), "2D"),
+    Pattern(only_a_snapshot, (3,), "2D"),
+    Pattern(refused_snapshot, (3,), "2D"),
+    Pattern(snapshot_over_conflict, (3,), "2D"),
     Pattern(conflict_after_snapshot, (3,), "2D"),
+    Pattern(snapshot_after_conflict, (3,), "2D"),
     Pattern(forgotten_term, (3,), "2C 2D"),
     Pattern(two_lost_leaders, (3,), "2B 2C 2D"),
     Pattern(conflicting_log, (3,), "2B 2C 2D 3A 3B"),
-    Pattern(conflicting_log, (3,), "2D"),
+    Pattern(figure_8, (5,), "2B 2C 2D"),
     Pattern(minority, (4, 5, 5), "2B 2C 2D 3A 3B"),
     Pattern(returning_leader, (5,), "2B 2C 2D"),
 )
 """A pattern is listed again for the parts in which it has more to find."""
 
 
-def draw_pattern(rng: Random, part: str) -> tuple[int, list[Step]]:
-    """Return a number of servers, and the steps of a pattern for this part of the lab."""
-    pattern = rng.choice([pattern for pattern in PATTERNS if part in pattern.parts])
-    return rng.choice(pattern.servers), [Step("cast"), *pattern.steps(rng)]
+def patterns_of(part: str) -> list[Pattern]:
+    return [pattern for pattern in PATTERNS if part in pattern.parts]

@@ -7,8 +7,8 @@ is impossible at its time, such as a restart without a crashed server, has no li
 Servers are counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
 
 Steps that belong together name servers by their roles instead. The step `cast` assigns the roles: the leader gets role
-0, and the others get 1, 2 and so on. The roles stay when the leader changes. A set of roles is a number with one bit
-for each.
+0, and the others get 1, 2 and so on, in the order of their earlier roles. The roles stay when the leader changes. A set
+of roles is a number with one bit for each.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ class ScenarioRun:
 
     def cast(self, step: Step) -> Iterator[str]:
         """Assign the roles."""
-        self._cast = self._order(self._cast)
+        self._cast.sort(key=lambda i: i != self._rules.monitor.leader)
         yield from ()
 
     def wait(self, step: Step) -> Iterator[str]:

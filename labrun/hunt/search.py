@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from random import Random
 
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import generate, smaller, vary
+from labrun.hunt.generate import generate, pattern_scenarios, smaller, vary
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.situations import Situation
 from labrun.options import Amount
@@ -21,7 +21,7 @@ from labrun.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
 SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round, five in the second
-VARIANT_SHARE = 0.3  # of the scenarios
+PATTERN_SHARE, VARIANT_SHARE = 0.45, 0.3  # of the scenarios; the others are random steps
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -54,6 +54,10 @@ class Hunt:
     cpu_began: float = field(default_factory=time.process_time)
     _seen: Counter[Situation] = field(default_factory=Counter, init=False)  # in how many scenarios
     _examples: dict[Situation, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
+    _patterns: Iterator[Scenario] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._patterns = pattern_scenarios(Random(f"{self.seed}:{self.target.test}:patterns"), self.target.part)
 
     @property
     def seconds(self) -> float:
@@ -98,11 +102,15 @@ class Hunt:
         elif outcome.warnings:
             self.warned = self.warned or Found(outcome, number, outcome, self.cpu)
             self.warnings = outcome.warnings | self.warnings
+        if number:  # otherwise an earlier hunt would change the scenarios of this seed
+            self._count_situations(outcome)
+        return self.found
+
+    def _count_situations(self, outcome: Outcome) -> None:
         self._seen.update(outcome.situations)
         for situation in outcome.situations:
             known = self._examples.get(situation, outcome.scenario)
             self._examples[situation] = min(outcome.scenario, known, key=lambda example: len(example.steps))
-        return self.found
 
     def try_next(self) -> None:
         """Generate the next scenario, and run it."""
@@ -114,7 +122,10 @@ class Hunt:
         self.progress(self)
 
     def _draw(self, rng: Random) -> Scenario:
-        if not self._seen or rng.random() >= VARIANT_SHARE:
+        choice = rng.random()
+        if choice < PATTERN_SHARE:
+            return next(self._patterns)
+        if choice >= PATTERN_SHARE + VARIANT_SHARE or not self._seen:
             return generate(rng, self.target.part)
         (situation,) = rng.choices(list(self._seen), [1 / count**2 for count in self._seen.values()])
         return vary(rng, self._examples[situation])

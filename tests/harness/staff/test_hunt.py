@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import itertools
 import json
 import weakref
 import zlib
@@ -19,8 +20,8 @@ from labgrade.__main__ import main
 from labrun import solution
 from labrun.hunt import search
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import KINDS, generate, smaller
-from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, PATTERNS, busy_service
+from labrun.hunt.generate import KINDS, from_pattern, generate, pattern_scenarios, smaller
+from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Pattern, busy_service, patterns_of
 from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
 from labrun.hunt.search import Hunt
 from labrun.hunt.situations import Situation
@@ -266,10 +267,8 @@ def test_correct_raft_passes_generated_scenarios(part: str) -> None:
 @pytest.mark.parametrize("raft", CORRECT, ids=lambda path: path.stem)
 def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
     part = {"joins_its_rounds": "2A", "group_commit": "2C"}.get(raft.stem, "2D")  # the last one that it implements
-    for seed, pattern in enumerate(pattern for pattern in PATTERNS if part in pattern.parts):
-        steps = [Step("wait", pause=1000), Step("cast"), *pattern.steps(Random(seed))]
-        possible = tuple(step if step.kind in KINDS[part] else Step("wait", pause=step.pause) for step in steps)
-        outcome = execute(target(part, raft), Scenario(part, pattern.servers[-1], possible), seed)
+    for seed, pattern in enumerate(patterns_of(part)):
+        outcome = execute(target(part, raft), from_pattern(Random(seed), pattern, part), seed)
         assert (outcome.message, outcome.warnings) == ("", {}), pattern.steps.__name__
 
 
@@ -308,6 +307,7 @@ def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
 @pytest.mark.parametrize("part", PARTS)
 def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
     drawn = [generate(Random(seed), part) for seed in range(300)]
+    drawn += itertools.islice(pattern_scenarios(Random(0), part), 100)
     kinds = {step.kind for scenario in drawn for step in scenario.steps}
     assert kinds == set(KINDS[part])
     assert ("crash" in kinds, "burst" in kinds) == (part in ("2C", "2D"), part != "2A")
@@ -320,6 +320,31 @@ def test_roles_stay_when_the_leader_changes() -> None:
     outcome = execute(target("2A"), Scenario("2A", 3, steps), 1)
     assert outcome.lines[3] == outcome.lines[1].replace("disconnect", "connect")
     assert outcome.scenario.steps == steps
+
+
+def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
+    first = (Step("wait", pause=1000), Step("cast"), Step("cut", pause=2000), Step("cast"))
+    for seed in range(5):
+        steps = (*first, Step("join", roles=OTHER), Step("join", roles=FOLLOWER, pause=1))
+        lines = execute(target("2A"), Scenario("2A", 3, steps), seed).lines
+        assert lines[3:5] == [lines[1].replace("disconnect", "connect"), "cfg.sleep(0.001)"]
+
+
+def test_first_round_contains_each_pattern_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
+    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), "2A") for ms in range(20)]
+    monkeypatch.setattr("labrun.hunt.patterns.PATTERNS", patterns)
+    drawn = itertools.islice(pattern_scenarios(Random(1), "2A"), len(patterns))
+    assert sorted(scenario.steps[2:] for scenario in drawn) == [(Step("wait", pause=ms),) for ms in range(20)]
+
+
+def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
+    """Otherwise the printed command would not repeat a failure."""
+    fresh, continued = (Hunt(target("2B"), 1, Amount(scenarios=8)) for _ in range(2))
+    continued.try_scenario(generate(Random(0), "2B"), seed=0)
+    while fresh.left:
+        fresh.try_next()
+        continued.try_next()
+        assert fresh.last == continued.last
 
 
 def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
@@ -351,6 +376,7 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
     usual, unusual = (Scenario("2A", servers, ()) for servers in (3, 5))
     varied: list[Scenario] = []
     monkeypatch.setattr(search, "generate", lambda rng, part: usual)
+    monkeypatch.setattr(search, "pattern_scenarios", lambda rng, part: itertools.repeat(usual))
     monkeypatch.setattr(search, "vary", lambda rng, scenario: varied.append(scenario) or usual)
     monkeypatch.setattr(
         search,
@@ -360,7 +386,7 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
         ),
     )
     hunt = Hunt(target("2A"), 1, Amount(scenarios=200))
-    hunt.try_scenario(unusual, 1)
+    hunt.try_scenario(unusual, 1, number=1)
     hunt.run()
     assert varied.count(unusual) > 10 * varied.count(usual)
 
