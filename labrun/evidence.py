@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from labrun import released_names
 from labrun.locked_calls import line_of
 from labrun.sanitize import shown
+from labrun.service import files_of_service
 from labwatch import Broken
 from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 from raft.threads import describe_exception, is_of_program
@@ -49,6 +50,7 @@ def causes_of(
             error=None if error is None else _raised(error),
             threads=run.trial.threads if run.trial else (),
             service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
+            has_busy_loop=run.busy_loop is not None,
             standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.standstills],
         )
         return tuple(map(shown, likely(evidence)))
@@ -62,7 +64,7 @@ def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     """`trial` is a Trial of kvraft.config."""
     from labwatch.trial_index import ServiceEvidence
 
-    source = Source(service.likely_files()[:MAX_FILES])
+    source = Source(files_of_service(service)[:MAX_FILES])
     wrong_key = trial.judgement.key if trial.judgement and trial.judgement.verdict == "illegal" else None
     return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate, wrong_key)
 

@@ -47,3 +47,10 @@ def find_service(what: str, base: Path) -> Solution:
         if file.suffix == ".py" and file.is_file():
             return Solution(what, SERVICE, file, False, file.parent, file.parent)
     raise SolutionError(f"--service {what}: there is no Python file {path}, nor a folder of that name with a server.py")
+
+
+def files_of_service(service: Solution) -> list[Path]:
+    """The files that are probably executed for the servers and the clerks of a service."""
+    clerk = service.file.with_name("client.py")
+    has_clerk = service.file.name == "server.py" and clerk.is_file()
+    return list(dict.fromkeys([*service.likely_files(), *([clerk] if has_clerk else [])]))

@@ -119,6 +119,15 @@ def called_targets(source: Source) -> Iterator[tuple[Line, str]]:
                     yield line, _name(argument.func)
 
 
+def unstarted_threads(source: Source) -> Iterator[Line]:
+    """Lines that create a Thread and drop it, or that create one in a solution without any `.start`."""
+    starts = source.reads("start")
+    for node, line in source.nodes:
+        call = node.value if isinstance(node, ast.Expr) else None if starts else node
+        if isinstance(call, ast.Call) and _name(call.func) == "Thread":
+            yield line
+
+
 def bare_decodes(source: Source) -> Iterator[Line]:
     """Lines with `Decode(list)`."""
     for node, line in source.nodes:

@@ -22,6 +22,8 @@ from typing import TYPE_CHECKING, Any
 
 import labgob
 from labwatch import journal as j
+from labwatch.service_places import ServicePlaces
+from labwatch.source import Line
 from labwatch.trial_index import ServiceEvidence, TrialIndex
 
 if TYPE_CHECKING:
@@ -52,6 +54,7 @@ class ServiceIndex:
     def __init__(self, trial: TrialIndex, evidence: ServiceEvidence) -> None:
         self.trial = trial
         self.evidence = evidence
+        self.places = ServicePlaces(evidence.source)
         self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
         self._of_clerks: dict[int, list[Operation]] = defaultdict(list)
         for call in evidence.calls:
@@ -81,6 +84,14 @@ class ServiceIndex:
         """The last Call that ended before the operation returned."""
         ended = (call for call in self.calls(operation) if call.ended <= operation.returned and call.ended < math.inf)
         return max(ended, key=lambda call: call.ended, default=None)
+
+    def handler(self, operation: Operation) -> list[Line]:
+        """The functions of the server that handle the requests for an operation."""
+        return self.places.handler(calls[0].method) if (calls := self.calls(operation)) else []
+
+    def clerk(self, operation: Operation) -> list[Line]:
+        """The functions of the clerk that send the requests for an operation."""
+        return self.places.clerk(operation.kind)
 
     def entries(self, operation: Operation) -> Sequence[Entry]:
         return self._entries.get(id(operation), ())

@@ -76,6 +76,9 @@ class Source:
             with contextlib.suppress(OSError, SyntaxError, ValueError, RecursionError):
                 self.nodes += _parse(file.name, file.read_bytes())
 
+    def has_file(self, name: str) -> bool:
+        return any(line.file == name for _, line in self.nodes)
+
     def functions(self, *names: str) -> Iterator[tuple[ast.FunctionDef, Line]]:
         """The functions and methods with one of these names, or all."""
         for node, line in self.nodes:

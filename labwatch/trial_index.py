@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from labrpc import Loss
 from labwatch import journal as j
+from labwatch.code_places import Places
 from labwatch.message_fields import Fields, Message, kind_of
 from labwatch.raft_rules import Broken
 from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
@@ -56,6 +57,7 @@ class Evidence:
     error: Raised | None = None
     threads: Sequence[ThreadFacts] = ()  # of the solution, when the test failed
     service: ServiceEvidence | None = None  # in lab 3
+    has_busy_loop: bool = False  # whether a loop of the solution never waits
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
 
 
@@ -166,6 +168,7 @@ class TrialIndex:
         self.own_fields: set[str] = set()  # kinds of messages with fields that the paper does not have
         self.has_other_methods = False  # RPCs that the paper does not have
         self.replies_are_reordered = False
+        self.holds_messages = False  # as a hunt does
         self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
         if evidence.error is not None:
             self.errors.append(evidence.error.text)
@@ -183,6 +186,8 @@ class TrialIndex:
                 self.errors.append(event.what)
             elif isinstance(event, j.Failed):
                 self.errors.append(event.text)
+            elif isinstance(event, j.Noted) and event.text.startswith("hold "):
+                self.holds_messages = True
             elif isinstance(event, j.Noted) and (partition := PARTITION.fullmatch(event.text)):
                 sides = [re.findall(r"\d+", side) for side in partition.groups()]
                 self._cut_off = {int(server) for side in sides if len(side) <= self.n // 2 for server in side}
@@ -356,6 +361,10 @@ class TrialIndex:
             terms.sort()
         return found
 
+    @functools.cached_property
+    def places(self) -> Places:
+        return Places(self.source)
+
     def handler(self, kind: str) -> str:
         """The name of an RPC handler, with its line."""
         name = HANDLERS[kind]
@@ -364,5 +373,5 @@ class TrialIndex:
 
     def call_site(self, kind: str) -> str:
         """The Call of an RPC, with its line."""
-        lines = self.source.calls(HANDLERS[kind])
+        lines = self.places.calls(HANDLERS[kind])
         return f"the Call of {HANDLERS[kind]} ({lines[0]})" if lines else f"the Call of {HANDLERS[kind]}"

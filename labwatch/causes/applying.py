@@ -4,20 +4,13 @@ from __future__ import annotations
 
 import itertools
 import math
+from collections import defaultdict
 from collections.abc import Iterator
 
 from labwatch import journal as j
-from labwatch.causes.common import (
-    MANY_REFUSALS,
-    REACTION_TIME,
-    answered_at,
-    at,
-    by_link,
-    hidden_errors,
-    named,
-    unsent,
-    where,
-)
+from labwatch.causes import pointers
+from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
+from labwatch.source import Line
 from labwatch.trial_index import Call, Server, TrialIndex
 from raft.differences import short_repr
 
@@ -48,7 +41,9 @@ def nothing_applied(trial: TrialIndex) -> Iterator[str]:
         )
     said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {at(call.sent)}"
     if lines := trial.source.reads("applyCh"):
-        said += f"; applyCh is used at {', '.join(map(str, lines[:3]))}{hidden_errors(trial)}"
+        reason = pointers.never_runs(trial, lines)
+        said += f"; applyCh is used at {', '.join(map(str, lines[:3]))}"
+        said += f", but {reason}" if reason else pointers.hidden_errors(trial)
     yield said
 
 
@@ -70,6 +65,8 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
 
     A save in the journal has only the size of its snapshot, so a server may restart with any snapshot of that size.
     """
+    if any(broken.rule == "installs an old snapshot" for broken in trial.evidence.broken):
+        return  # this rule says why
     made = [snapshot for known in trial.servers.values() for snapshot in known.snapshots]
     for server, known in sorted(trial.servers.items()):
         if known.ignored:
@@ -121,11 +118,17 @@ def _describe_gap(
         ends = f" up to index {' or '.join(map(str, covered))}" if len(covered) <= 3 else ""
         return (
             f"{said} first, and had restarted with a snapshot{ends}: are the log and its snapshot saved together, and "
-            "does Make continue after the snapshot?"
+            f"does Make continue after the snapshot?{pointers.see(_saving_and_restoring(trial), ' See')}"
         )
-    in_first_file = [line for line in lines if line.file == lines[0].file]
-    place = f" (applyCh is used at {in_first_file[-1]})" if lines else ""
+    puts = pointers.puts(trial)
+    place = f" (applyCh is used at {puts[-1]})" if puts else ""
+    if puts and len(starts := trial.places.uses(puts[-1])) > 1:
+        place += f": {' and '.join(map(str, starts[:3]))} lead there; can two threads put messages at the same time?"
     return f"{said} after index {last}{place}" if last else f"{said} first, and it must be 1{place}"
+
+
+def _saving_and_restoring(trial: TrialIndex) -> list[Line | None]:
+    return [trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")[:1]]
 
 
 def skipped_snapshot(trial: TrialIndex, server: int, incarnation: int, time: float, index: int) -> j.Began | None:
@@ -160,8 +163,28 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[str]:
                 yield (
                     f"server {server} was given a snapshot of {made.size} bytes at {at(made)}, and saved one of "
                     f"{saved.snapshot} bytes at {at(saved)}: does Snapshot{where(trial.source.head('Snapshot'))} pass "
-                    "it to Save, and does every later save keep it?"
+                    f"it to Save, and does every later save keep it?{pointers.see(pointers.saves(trial), ' See')}"
                 )
+
+
+def older_snapshot_saved(trial: TrialIndex) -> Iterator[str]:
+    """A server replaced its saved snapshot by an older one. A snapshot is recognised by its size, if that is unique."""
+    indices: dict[int, set[int]] = defaultdict(set)  # by size
+    for known in trial.servers.values():
+        for snapshot in known.snapshots:
+            indices[snapshot.size].add(snapshot.index)
+    index_of = {size: index for size, (index, *others) in indices.items() if not others}
+    for server, known in sorted(trial.servers.items()):
+        for before, saved in itertools.pairwise(known.saves):
+            old, new = index_of.get(saved.snapshot), index_of.get(before.snapshot)
+            if old is None or new is None or old >= new or before.incarnation != saved.incarnation:
+                continue
+            is_own = any(e.index == old and 0 <= saved.time - e.time < REACTION_TIME for e in known.made_snapshots)
+            function = f"Snapshot{where(trial.source.head('Snapshot'))}" if is_own else trial.handler("install")
+            yield (
+                f"server {server} replaced its saved snapshot up to index {new} by one up to index {old}, at "
+                f"{at(saved)}: does {function} ignore a snapshot that is older than the server's?"
+            )
 
 
 def log_not_trimmed(trial: TrialIndex) -> Iterator[str]:
@@ -200,5 +223,5 @@ def no_snapshots_sent(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {to} refused AppendEntries of server {server} {len(refused)} times, from "
                 f"{at(refused[0].sent)} on; server {server} has a snapshot up to index {covered}, and no server ever "
-                f"sent InstallSnapshot{unsent(trial, 'InstallSnapshot')}"
+                f"sent InstallSnapshot{pointers.unsent(trial, 'InstallSnapshot')}"
             )

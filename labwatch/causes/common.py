@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from labwatch import journal as j
-from labwatch.trial_index import Call, TrialIndex
+from labwatch.trial_index import Call
 from raft.differences import short_repr
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
@@ -54,19 +54,3 @@ def describe_fields(fields: Mapping[str, object]) -> str:
 def where(line: object) -> str:
     """A line of the solution in parentheses, to append to a name; "" if the line is unknown."""
     return f" ({line})" if line else ""
-
-
-def unsent(trial: TrialIndex, method: str, first: str = "") -> str:
-    """Name the line that should send an RPC, to end a sentence which says that no server sent it.
-
-    `first` is a question to ask before.
-    """
-    lines = trial.source.calls(method)
-    if not lines:
-        return f'; no line has "Raft.{method}"'
-    return f": {first}is the Call at {lines[0]} reached?{hidden_errors(trial)}"
-
-
-def hidden_errors(trial: TrialIndex) -> str:
-    """Remind users of a thread pool that it hides exceptions; "" for a solution without one."""
-    return " (A pool keeps exceptions until result() is called.)" if trial.source.reads("submit") else ""

@@ -5,14 +5,16 @@ from __future__ import annotations
 import bisect
 import itertools
 import statistics
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
-from labwatch.causes.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, at, named, unsent, where
+from labwatch.causes import pointers
+from labwatch.causes.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, at, named, where
 from labwatch.causes.leaders import intervals
 from labwatch.trial_index import Call, TrialIndex
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
+SLOW_START = 0.1  # s from the start of an election to its first request
 
 
 def no_candidates(trial: TrialIndex) -> Iterator[str]:
@@ -20,7 +22,7 @@ def no_candidates(trial: TrialIndex) -> Iterator[str]:
     if trial.has_other_methods:
         return  # RequestVote may have another name
     if trial.end >= ELECTION_TIMEOUT and not any(trial.calls_of("vote")):
-        question = unsent(
+        question = pointers.unsent(
             trial, "RequestVote", first="does Make start a thread that notices the election timeout, and "
         )
         yield f"no server ever sent RequestVote in {trial.end:.1f} s{question}"
@@ -31,8 +33,25 @@ def election_in_term_0(trial: TrialIndex) -> Iterator[str]:
         if call.term == 0 and call.sent.incarnation == 1:  # later, it may have restored a wrong term
             yield (
                 f"server {call.sent.server} asked for votes in term 0, at {at(call.sent)}: currentTerm starts at 0, "
-                f"and a candidate increments it first (Figure 2, State and Candidates); see {trial.call_site('vote')}"
+                f"and {pointers.election(trial)} must increment it first (Figure 2, State and Candidates)"
             )
+
+
+def term_of_request_ignored(trial: TrialIndex) -> Iterator[str]:
+    """Without any leader, a server refused a RequestVote, and later asked for votes in that term or an older one."""
+    if trial.leaders() or trial.has_other_methods or "vote" in trial.own_fields:
+        return  # a server that has a leader may ignore candidates (section 6), and a PreVote changes no term
+    for call, began in trial.received("vote"):
+        if call.yes is not False or not call.term:
+            continue
+        for (server, incarnation, term), (request, *_) in trial.elections.items():
+            is_later = request.sent.time > answered_at(call) + SLOW_START
+            if (server, incarnation) == (began.server, began.incarnation) and is_later and term <= call.term:
+                yield (
+                    f"server {server} refused a RequestVote of term {call.term} at {at(began)}, and asked for votes in "
+                    f"term {term} at {at(request.sent)}: does {trial.handler('vote')} first adopt a newer term"
+                    f"{pointers.see(pointers.term_adopters(trial), ' with')}?"
+                )
 
 
 def no_votes_granted(trial: TrialIndex) -> Iterator[str]:
@@ -124,7 +143,8 @@ def _voted_before(trial: TrialIndex, refused: Sequence[Call]) -> str:
                 "first? If they are: is votedFor cleared when the term increases?"
             )
         question = ". These servers had voted in an older term: is votedFor cleared when the term increases"
-        return f"{question}, and are logs compared by their last term first?" if trial.started else f"{question}?"
+        question += ", and are logs compared by their last term first?" if trial.started else "?"
+        return question + pointers.see(pointers.term_adopters(trial), " See also")
     return ""
 
 
@@ -153,19 +173,48 @@ def leader_without_votes(trial: TrialIndex) -> Iterator[str]:
                 f"at {at(stale[0].delivered)}: after {trial.call_site('vote')}, ignore replies to requests of an older "
                 "term"
             )
+        granted = Counter(c.sent.to for c in replies if c.yes)
+        if len(voters) + sum(granted.values()) - len(granted) + (server in granted) > trial.n // 2:
+            yield _describe_repeated_vote(trial, server, term, time, granted)
         refused = sum(not c.yes for c in replies)
         refusals = f", and {refused} refusal{'s' * (refused != 1)}" if refused else ""
         votes = f"{len(voters)} of {trial.n} votes, its own included{refusals}"
         if sends:
             yield (
                 f"server {server} acted as leader of term {term} at {time:.3f} s, with {votes}: see how votes are "
-                f"counted after {trial.call_site('vote')}, and when it reaches "
-                f"{trial.call_site('append')}"
+                f"counted {_counting(trial)}, and when it reaches {trial.call_site('append')}"
             )
         if trial.has_field("append", "term"):
             yield (
                 f"GetState{where(trial.source.head('GetState'))} of server {server} said at {time:.3f} s that it leads "
                 f"term {term}, with {votes}, and the server never sent AppendEntries in that term"
+            )
+
+
+def _describe_repeated_vote(trial: TrialIndex, server: int, term: int, time: float, granted: Counter[int]) -> str:
+    said = f"server {server} acted as leader of term {term} at {time:.3f} s without a majority"
+    if server in granted:
+        return f"{said}, after it had sent RequestVote to itself: ask the other servers, and count its own vote once"
+    [(voter, times)] = granted.most_common(1)
+    return (
+        f"{said}, after server {voter} had granted {times} of its requests: does {pointers.election(trial)} ask each "
+        "server once? If it repeats requests, count each voter once"
+    )
+
+
+def _counting(trial: TrialIndex) -> str:
+    """Where a candidate counts its votes."""
+    lines = [pointers.builder(trial, "vote"), *trial.places.users("votes")]
+    return f"after {trial.call_site('vote')}{pointers.see(lines, ', in')}"
+
+
+def claims_to_lead(trial: TrialIndex) -> Iterator[str]:
+    """GetState said that a server leads before it had ever sent a request."""
+    for (server, _, term), (time, _) in trial.leaders().items() if trial.n > 1 and trial.calls else ():
+        if not any(call.sent.server == server and call.sent.time <= time for call in trial.calls.values()):
+            yield (
+                f"GetState{where(trial.source.head('GetState'))} of server {server} said at {time:.3f} s that it leads "
+                f"term {term}, though the server had never asked for votes"
             )
 
 
@@ -181,8 +230,9 @@ def winner_does_not_lead(trial: TrialIndex) -> Iterator[str]:
         if later and later[0][2] == term:
             yield (
                 f"server {server} had {len(voters)} of {trial.n} votes in term {term} by {last:.3f} s, its own "
-                f"included, and said at {later[0][0]:.3f} s that it does not lead: see how votes are counted after "
-                f"{trial.call_site('vote')}, and whether a server steps down only for a newer term"
+                f"included, and said at {later[0][0]:.3f} s that it does not lead: see how votes are counted "
+                f"{_counting(trial)}, whether the server is a candidate then, and whether it steps down only for a "
+                f"newer term{pointers.see(pointers.term_adopters(trial), ', in')}"
             )
 
 
@@ -209,9 +259,10 @@ def heartbeats_do_not_reset_the_timer(trial: TrialIndex) -> Iterator[str]:
     if len(soon) < 3 or len(soon) * 5 < near:
         return
     start, since = soon[0]
-    question = f"does {trial.handler('append')} reset the election timer?"
+    waits = f"{pointers.election_timer(trial)} wait until the election timeout has passed?"
+    question = f"does {trial.handler('append')} reset the election timer? Does {waits}"
     if len(elections) >= 5 and max(since for _, since in elections) < 0.3 * interval:  # timers expire at random times
-        question = "does the thread that starts elections wait until the election timeout has passed?"
+        question = f"does {waits}"
     yield (
         f"{len(soon)} times a server asked for votes shortly after it had answered AppendEntries, such as server "
         f"{start.server} at {at(start)}, {1000 * since:.0f} ms after it, though they come every "
@@ -238,7 +289,7 @@ def leader_became_candidate(trial: TrialIndex) -> Iterator[str]:
         if len(followers) >= trial.n // 2 and not newer:
             yield (
                 f"server {server} asked for votes at {start:.3f} s while it led term {term - 1}, and a majority "
-                f"followed it: a leader has no election timeout; see {trial.call_site('vote')}"
+                f"followed it: a leader has no election timeout; see {pointers.election_timer(trial)}"
             )
 
 

@@ -56,6 +56,7 @@ SYMPTOMS: Diagnoses = (
     threads.silent_during_a_call,
     elections.no_candidates,
     elections.election_in_term_0,
+    elections.claims_to_lead,
     elections.leader_without_votes,
     elections.winner_does_not_lead,
     leaders.no_heartbeats,
@@ -63,6 +64,7 @@ SYMPTOMS: Diagnoses = (
     replication.no_entries_sent,
     leaders.too_many_heartbeats,
     elections.heartbeats_do_not_reset_the_timer,
+    elections.term_of_request_ignored,
     elections.no_votes_granted,
     elections.voters_never_stand,
     elections.split_votes,
@@ -82,6 +84,7 @@ SYMPTOMS: Diagnoses = (
     replication.entry_added_twice,
     replication.entry_differs_from_leader,
     applying.snapshot_not_saved,
+    applying.older_snapshot_saved,
     applying.no_snapshots_sent,
     applying.applied_out_of_order,
     applying.log_not_trimmed,
@@ -104,7 +107,10 @@ TIMEOUTS: Diagnoses = (
     elections.needless_elections,
     replication.entry_of_older_term_waits,
 )
-"""Symptoms of wrong timeouts. They are left out if the solution's own threads or a hunt delay its messages."""
+"""Symptoms of wrong timeouts.
+
+They are left out if the solution's own threads or a hunt delay its messages, or if an exception has ended the trial.
+"""
 
 
 def likely_in_lab_2(trial: TrialIndex) -> list[str]:
@@ -120,6 +126,11 @@ def first_symptom(trial: TrialIndex, symptoms: Diagnoses) -> list[str]:
     # While a process stands still, its servers look like ones that do not react.
     if first_message(LOCKS, trial) or max(trial.standstills(), default=0.0) >= REACTION_TIME:
         return []
-    is_held = any(began.time - call.sent.time > REACTION_TIME for call, began in trial.received("vote", "append"))
-    left_out = TIMEOUTS if is_held or threads.delay_messages(trial) else ()
+    if trial.evidence.has_busy_loop and trial.failed_with("has not returned"):
+        return []  # the loop holds the lock
+    error = trial.evidence.error
+    has_raised = error and error.line and trial.source.has_file(error.line.file)
+    left_out = TIMEOUTS if has_raised or trial.holds_messages or threads.delay_messages(trial) else ()
+    if trial.evidence.has_busy_loop:
+        left_out = (*TIMEOUTS, threads.calls_wait_for_calls, threads.silent_during_a_call)
     return first_message([diagnose for diagnose in symptoms if diagnose not in left_out], trial)

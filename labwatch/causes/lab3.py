@@ -31,6 +31,7 @@ RAFT_FAULTS: lab2.Diagnoses = (
     interface.wrong_term_from_start,
     interface.wrong_first_index,
     interface.ignored_message,
+    elections.claims_to_lead,
     elections.leader_without_votes,
     leaders.kept_leading,
     leaders.obeyed_older_leader,
@@ -40,6 +41,7 @@ RAFT_FAULTS: lab2.Diagnoses = (
     replication.committed_too_early,
     applying.different_commands,
     applying.snapshot_not_saved,
+    applying.older_snapshot_saved,
     applying.applied_out_of_order,
 )
 """Faults that no service can cause."""
@@ -60,6 +62,7 @@ SERVICE_FAULTS = (
     service_progress.service_stopped_reading,
     service_progress.handler_waits,
     service_progress.clerk_retries_in_vain,
+    service_results.clerk_sent_nothing,
     service_results.contradicted_get,
     service_results.write_returned_early,
 )

@@ -9,7 +9,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from labwatch import journal as j
-from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, at, by_link, unsent
+from labwatch.causes import pointers
+from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, at, by_link
 from labwatch.trial_index import HANDLERS, Call, TrialIndex
 
 
@@ -24,7 +25,7 @@ def no_heartbeats(trial: TrialIndex) -> Iterator[str]:
             if leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
                 yield (
                     f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}, and sent "
-                    f"no AppendEntries in that term{unsent(trial, 'AppendEntries')}"
+                    f"no AppendEntries in that term{pointers.unsent(trial, 'AppendEntries')}"
                 )
 
 
@@ -48,12 +49,13 @@ def too_many_heartbeats(trial: TrialIndex) -> Iterator[str]:
         return
     for calls, interval in intervals(trial.heartbeats()):
         news = len({call.commit for call in calls})  # a leader may report each commit at once
-        if len(calls) > 2 * max(MANY_REFUSALS, news) and interval < 0.03:
+        refusals = sum(call.log_differs for call in calls)  # and it may try again at once
+        if len(calls) > 2 * max(MANY_REFUSALS, news, 2 * refusals) and interval < 0.03:
             often = f"every {1000 * interval:.0f} ms" if interval >= 0.001 else "one right after another"
             yield (
                 f"server {calls[0].sent.server}, leader of term {calls[0].term}, sent server {calls[0].sent.to} "
                 f"AppendEntries without entries {often}: the lab allows about ten a second; see "
-                f"{trial.call_site('append')}"
+                f"{pointers.way_to_call(trial, 'append')}"
             )
 
 
@@ -97,6 +99,7 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
                 yield (
                     f"server {receiver.server} received {message} with term {term} at {at(receiver)}, and said at "
                     f"{time:.3f} s that its term is {said}: does it adopt a newer term {place}?"
+                    f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
                 )
 
 
@@ -112,16 +115,25 @@ def kept_leading(trial: TrialIndex) -> Iterator[str]:
             if call.kind not in HANDLERS:
                 continue
             if call.sent.server == server and call.reply_term == term and call.delivered:
-                source = f"a reply at {at(call.delivered)}: see what follows {trial.call_site(call.kind)}"
+                source = f"a reply at {at(call.delivered)}"
             elif call.sent.to == server != call.sent.server and call.term == term and call.began:
-                source = f"a request at {at(call.began)}: see {trial.handler(call.kind)}"
+                source = f"a request at {at(call.began)}"
             else:
                 continue
             yield (
                 f"server {server} led term {max(candidacies)}, and at {time:.3f} s it acted as leader of term {term}, "
                 f"which it had only learned from {source}. A server that adopts a newer term becomes a follower "
-                "(Figure 2, All Servers, rule 2)"
+                f"(Figure 2, All Servers, rule 2): {_stepping_down(trial, server, term, call)}"
             )
+
+
+def _stepping_down(trial: TrialIndex, server: int, term: int, call: Call) -> str:
+    """Ask about the code that should have stopped a leader, which has learned a term from this Call."""
+    said = {leads for _, _, said_term, leads in trial.servers[server].states if said_term == term}
+    learned = pointers.after_call(trial, call.kind) if call.sent.server == server else trial.handler(call.kind)
+    adopting = f"see {learned}{pointers.see(pointers.term_adopters(trial), ', and also')}"
+    sending = f"is the role checked before each request? See {pointers.way_to_call(trial, 'append')}"
+    return adopting if True in said else sending if said else f"{adopting}. Also, {sending}"
 
 
 def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:

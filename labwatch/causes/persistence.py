@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labwatch.causes import pointers
 from labwatch.causes.common import where
 from labwatch.trial_index import TrialIndex
 
+MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
 END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")
 """Parts of the errors that labgob, pickle and json raise for empty data."""
 
@@ -28,7 +30,10 @@ def nothing_saved(trial: TrialIndex) -> Iterator[str]:
     never = bool(trial.elections) and not any(known.saves for known in trial.servers.values())
     for server, known in sorted(trial.servers.items()):
         if never and len(known.starts) > 1:
-            yield f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything"
+            yield (
+                f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything"
+                f"{pointers.see(pointers.saves(trial))}"
+            )
 
 
 def forgot_in_a_crash(trial: TrialIndex) -> Iterator[str]:
@@ -51,10 +56,25 @@ def _describe(trial: TrialIndex, server: int, start: float, before: str, after: 
             f"{said}; no line reads the saved state: call ReadRaftState of the persister that "
             f"Make{where(trial.source.head('Make'))} receives"
         )
-    return (
-        f"{said}; it had saved before, last at {max(saves):.3f} s: does it save after every change, and "
-        f"does Make reach {lines[0]}, which reads the saved state?"
-    )
+    said += f"; it had saved before, last at {max(saves):.3f} s"
+    if reason := pointers.never_runs(trial, lines):
+        return f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}"
+    if function := _last_change(trial, server, max(saves), start):
+        return f"{said}: does it save after every change, also in {function}?"
+    return f"{said}: does it save after every change, and does Make reach {lines[0]}, which reads the saved state?"
+
+
+def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> str:
+    """The function that has changed the server's state after its last save, or "". Both times are in seconds."""
+    if any(took.server == server and saved + MAX_START_TIME < took.time < until for took in trial.accepted):
+        return f"Start{where(trial.source.head('Start'))}"
+    for call, began in trial.received("append"):
+        if began.server == server and call.entries and call.answer.success and saved < began.time < until:
+            earlier = (c for c, b in trial.received("append") if b.server == server and b.time <= saved)
+            if not any(c.term == call.term and c.last >= call.last for c in earlier):
+                return trial.handler("append")
+    elections = (requests[0].sent for (candidate, _, _), requests in trial.elections.items() if candidate == server)
+    return pointers.election(trial) if any(saved + MAX_START_TIME < sent.time < until for sent in elections) else ""
 
 
 def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:

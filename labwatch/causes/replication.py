@@ -10,7 +10,9 @@ from collections.abc import Iterator, Sequence
 
 from labwatch import code_patterns
 from labwatch import journal as j
+from labwatch.causes import pointers
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
+from labwatch.causes.interface import wrong_first_index
 from labwatch.causes.leaders import obeyed_older_leader
 from labwatch.trial_index import Call, TrialIndex
 from raft.differences import short_repr
@@ -94,13 +96,14 @@ def majority_not_committed(trial: TrialIndex) -> Iterator[str]:
         followers = [server for server, time in accepted.items() if time <= majority]
         again = sorted(leader.accepted(index, majority + REACTION_TIME).values())  # a follower may save entries later
         if len(again) >= trial.n // 2 and leader.last > again[trial.n // 2 - 1] + REACTION_TIME:
-            question = f"see what follows {trial.call_site('append')}"
+            counting = pointers.setters(trial, "matchIndex", "commitIndex")
+            question = f"see {pointers.after_call(trial, 'append', *counting)}"
             if len(accepted) == trial.n // 2 and leader.commit:
-                question = "does the leader count its own copy?"
+                question = f"does the leader count its own copy?{pointers.see(counting, ' See')}"
             yield (
                 f"server {leader.server}, leader of term {leader.term}, and {named(followers)} had entry {index} "
                 f"by {majority:.3f} s, a majority, but LeaderCommit was still {leader.commit} at {leader.last:.3f} s: "
-                f"{question}"
+                f"{question}{pointers.hidden_errors(trial)}"
             )
 
 
@@ -227,6 +230,7 @@ def committed_too_early(trial: TrialIndex) -> Iterator[str]:
                     f"server {server} received a snapshot up to index {install.message.lastincludedindex} at "
                     f"{at(install.began)}, and put entry {index} on applyCh in its place: does "
                     f"{trial.handler('install')} pass the snapshot to the thread that applies, and is it put first?"
+                    f"{pointers.see(pointers.puts(trial), ' See also')}"
                 )
             else:
                 yield (
@@ -237,8 +241,8 @@ def committed_too_early(trial: TrialIndex) -> Iterator[str]:
 
 def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[str]:
     """A server that had never led accepted AppendEntries after an entry that no message had brought to it."""
-    if not trial.has_field("append", "entries") or trial.has_other_methods:
-        return
+    if not trial.has_field("append", "entries") or trial.has_other_methods or any(wrong_first_index(trial)):
+        return  # a wrong Start may have added the entries
     if "append" in trial.own_fields or not trial.has_field("install", "lastincludedindex"):
         return  # a snapshot may have brought it
     led = {c.sent.server: c.sent.number for c in reversed(trial.calls.values()) if c.kind == "append"}
@@ -283,7 +287,8 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
                     f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
                     f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
                     f"{last[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
-                    "go back (the end of section 5.3)"
+                    f"go back (the end of section 5.3); see {trial.handler('append')}"
+                    f"{pointers.see(pointers.setters(trial, 'nextIndex'), ', and how nextIndex changes in')}"
                 )
                 break
 
@@ -366,6 +371,7 @@ def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {first.server} sent server {first.to} entries that it had accepted long before, {len(again)} "
                 f"times from {at(first)} on: are nextIndex and matchIndex updated after {trial.call_site('append')}?"
+                f"{pointers.see(pointers.setters(trial, 'nextIndex'), ' See')}"
             )
 
 

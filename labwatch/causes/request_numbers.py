@@ -9,6 +9,7 @@ from typing import Any
 
 from kvraft.operation import Operation
 from labwatch.causes.common import describe_fields
+from labwatch.causes.pointers import see
 from labwatch.service_index import ServiceIndex, fields_of
 
 KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
@@ -39,7 +40,8 @@ def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[st
             continue
         if call.clerk != answer.clerk:
             yield f"two clerks have the same id, so new operations look like repeated ones: {said}"
-        yield f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}"
+        clerk = see([*service.clerk(other), *service.clerk(operation)])
+        yield f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}{clerk}"
 
 
 def _identity(request: bytes, operation: Operation) -> dict[str, Any]:
@@ -73,6 +75,7 @@ def _decreased_number(service: ServiceIndex, operation: Operation) -> Iterator[s
                 yield (
                     f"the clerk sent {name}={after} for {operation}, after {name}={before} at {call.sent:.3f} s, so "
                     "the operation looks like a repeated one: a clerk must never decrease or reuse its number"
+                    f"{see(service.clerk(operation))}"
                 )
 
 

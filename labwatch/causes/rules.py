@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labwatch.causes.common import answered_at
-from labwatch.causes.elections import leader_without_votes
+from labwatch.causes import pointers
+from labwatch.causes.common import answered_at, first_message
+from labwatch.causes.elections import claims_to_lead, leader_without_votes
 from labwatch.causes.interface import start_on_a_follower
 from labwatch.causes.leaders import kept_leading, obeyed_older_leader
 from labwatch.causes.replication import committed_too_early, removed_accepted_entries
-from labwatch.trial_index import TrialIndex
-
-SNAPSHOT_RULES = ("installs an old snapshot", "log older than its snapshot")
+from labwatch.raft_rules import Broken
+from labwatch.trial_index import Call, TrialIndex
 
 
 def broken_rule(trial: TrialIndex) -> Iterator[str]:
@@ -19,23 +19,60 @@ def broken_rule(trial: TrialIndex) -> Iterator[str]:
     broken = next((broken for broken in trial.evidence.broken if not _is_explained(trial, broken.rule)), None)
     if broken is None:
         return
-    if broken.rule.startswith("two leaders") and (any(kept_leading(trial)) or any(leader_without_votes(trial))):
+    reasons = kept_leading, leader_without_votes, claims_to_lead
+    if broken.rule.startswith("two leaders") and first_message(reasons, trial):
         return  # these say why
     if broken.rule == "vote for an older log" and (
         any(removed_accepted_entries(trial)) or any(obeyed_older_leader(trial))
     ):
         return  # the voter had lost its log before
-    place = f"; see {trial.handler('install')}" if broken.rule in SNAPSHOT_RULES else ""
-    reply = next((c for c in trial.calls.values() if c.delivered and c.delivered.number == broken.events[1]), None)
-    if reply:
-        place = f"; the reply came from {trial.handler(reply.kind)}"
-        # A vote for an older log contradicts something that precedes both events.
-        since = 0.0 if broken.rule == "vote for an older log" else trial.time_of(broken.events[0])
-        restarts = [time for time in trial.servers[reply.sent.to].starts[1:] if since < time < answered_at(reply)]
-        if restarts and reply.kind == "vote":
-            lost = {"vote for an older log": "log", "older term": "term"}.get(broken.rule, "vote")
-            place += f"; server {reply.sent.to} was restarted at {restarts[-1]:.3f} s: did it save and read its {lost}?"
-    yield f"the paper forbids this: {broken.message}{place}"
+    yield f"the paper forbids this: {broken.message}{_place(trial, broken)}"
+
+
+def _place(trial: TrialIndex, broken: Broken) -> str:
+    """The functions that should have kept a rule, to end its message."""
+    if call := _answered_by(trial, broken.events[1]):
+        return _place_of_reply(trial, broken, call)
+    match broken.rule:
+        case "log older than its snapshot":
+            deciding = trial.source.head("CondInstallSnapshot")  # it installs snapshots if it has helpers
+            helpers = trial.places.helpers(deciding) if deciding else []
+            return f"; see {trial.handler('install')}{pointers.see([deciding, *helpers] if helpers else [], ', and')}"
+        case "installs an old snapshot":
+            return f"; see {trial.handler('install')}, and whether {trial.handler('append')} can lower commitIndex"
+        case "commits too early":
+            counting = pointers.setters(trial, "commitIndex", "matchIndex")
+            return f"; see {pointers.after_call(trial, 'append', *counting)}"
+        case "leads an old term" if call := _answered_by(trial, broken.events[0]):
+            return f"; see {pointers.after_call(trial, call.kind)}"
+    return ""
+
+
+def _answered_by(trial: TrialIndex, event: int) -> Call | None:
+    """The Call whose reply was delivered in the event with this number."""
+    return next((call for call in trial.calls.values() if call.delivered and call.delivered.number == event), None)
+
+
+def _place_of_reply(trial: TrialIndex, broken: Broken, call: Call) -> str:
+    """The same for a rule that the reply to this Call has broken."""
+    server = trial.servers[call.sent.to]
+    if broken.rule == "entry not saved" and server.snapshots:
+        return ""  # after a snapshot, a wrong index can make the handler believe that it has the entry
+    place = f"; the reply came from {trial.handler(call.kind)}"
+    # A vote for an older log contradicts something that precedes both events.
+    since = 0.0 if broken.rule == "vote for an older log" else trial.time_of(broken.events[0])
+    restarts = [time for time in server.starts[1:] if since < time < answered_at(call)]
+    requests = (c.sent for c in trial.calls_of("vote") if c.sent.server == call.sent.to)
+    was_candidate = any(request.number == broken.events[0] for request in requests)
+    if restarts and call.kind == "vote":
+        lost = {"vote for an older log": "log", "older term": "term"}.get(broken.rule, "vote")
+        place += f"; server {call.sent.to} was restarted at {restarts[-1]:.3f} s: did it save and read its {lost}?"
+        if lost == "term":
+            return place + pointers.see(pointers.term_adopters(trial), " See also")
+        return place + (f" See also {pointers.election(trial)}" if was_candidate else "")
+    if broken.rule == "vote for an older log":
+        return f"{place}: does it compare the logs, and does {trial.handler('append')} store what it acknowledges?"
+    return place + (f"; does {pointers.election(trial)} set votedFor?" if was_candidate else "")
 
 
 def _is_explained(trial: TrialIndex, rule: str) -> bool:

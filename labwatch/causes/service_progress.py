@@ -14,6 +14,8 @@ from kvraft.clerk_calls import ClerkCall
 from kvraft.operation import Operation
 from labwatch import code_patterns
 from labwatch.causes.common import at, describe_fields, named, where
+from labwatch.causes.pointers import see
+from labwatch.code_places import describe
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import Line
 from labwatch.trial_index import TrialIndex
@@ -89,9 +91,15 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[str]:
         if thread.server == leader.server and thread.call.endswith("Channel.put"):
             yield (
                 f"server {leader.server} has committed entry {leader.commit}, but its service has not read applyCh "
-                f"since {time:.3f} s, when entry {index} was due: where does the thread that reads it wait, or has it "
-                "ended?"
+                f"since {time:.3f} s, when entry {index} was due: {_ask_for_reader(service)}"
             )
+
+
+def _ask_for_reader(service: ServiceIndex) -> str:
+    reader = service.places.applying()
+    if reader and (unused := service.places.unused_before(reader[0])):
+        return f"no line calls or starts {describe([unused])}"
+    return f"where does the thread that reads it wait, or has it ended?{see(reader, ' See')}"
 
 
 def handler_waits(service: ServiceIndex) -> Iterator[str]:
@@ -145,9 +153,11 @@ def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[str]:
         calls = [call for call in service.calls(operation) if call.sent > since and call.ended < math.inf]
         answered = [call for call in calls if call.server == leader and call.reply is not None]
         if len(calls) > 2 * trial.n and all(call.server != leader for call in calls):
+            clerk = service.clerk(operation)
             yield (
                 f"in the last {LONG:g} s, the clerk sent all {len(calls)} requests for {operation} to "
                 f"{named({call.server for call in calls})}, while server {leader} led: does it try every server?"
+                f"{see([*clerk, *(helper for line in clerk for helper in service.places.helpers(line))], ' See')}"
             )
         if not answered or not service.shows_operations():
             continue
@@ -160,13 +170,16 @@ def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall
     said = f"the clerk still repeats {operation}. The leader, server {call.server}, last replied with {reply}"
     entries = [entry for entry in service.applied_entries(operation) if call.server in entry.applied]
     if entries and entries[0].applied[call.server].time < call.sent:
+        clerk = see(service.clerk(operation), " See")
+        clerk, server = clerk and f"{clerk}.", see([*service.handler(operation), *service.places.applying()], " See")
         yield (
             f"{said}. Entry {entries[0].index} with this operation had come out of its applyCh at "
-            f"{at(entries[0].applied[call.server])}. If that reply is right, does the clerk accept it? If it is wrong, "
-            "is the waiting handler told of the entry, also for a repeated operation?"
+            f"{at(entries[0].applied[call.server])}. If that reply is right, does the clerk accept it?{clerk} If it is "
+            f"wrong, is the waiting handler told of the entry, also for a repeated operation?{server}"
         )
     elif not any(entry.took.server == call.server for entry in service.entries(operation)):
-        yield f"{said}, without passing it to Start: is that reply right, and does the clerk accept it?"
+        both = see([*service.handler(operation), *service.clerk(operation)], " See")
+        yield f"{said}, without passing it to Start: is that reply right, and does the clerk accept it?{both}"
 
 
 # --- the speed test ---
@@ -195,14 +208,15 @@ def slow_step(service: ServiceIndex) -> Iterator[str]:
     if not steps or not trial.counts_from_one():
         return
     delays = [statistics.median(times[i + 1] - times[i] for times in steps) for i in range(len(steps[0]) - 1)]
-    for delay, sentence in sorted(zip(delays, _slow_step_sentences(trial), strict=True), reverse=True):
+    for delay, sentence in sorted(zip(delays, _slow_step_sentences(service), strict=True), reverse=True):
         if delay > SLOW_STEP and sentence:
-            yield sentence.format(f"{1000 * delay:.0f} ms")
+            yield sentence.replace("{}", f"{1000 * delay:.0f} ms", 1)
 
 
-def _slow_step_sentences(trial: TrialIndex) -> Sequence[str]:
+def _slow_step_sentences(service: ServiceIndex) -> Sequence[str]:
     """A sentence for each step of an operation, with {} for its duration; "" if a delay has no clear cause."""
-    start = f"Start{where(trial.source.head('Start'))}".replace("{", "{{").replace("}", "}}")
+    start = f"Start{where(service.trial.source.head('Start'))}"
+    waking = see([*service.places.readers("Start")[:1], *service.places.applying()])
     return (
         "a clerk usually needs {} until it asks the leader: does it begin with the server that answered last, at once?",
         "",  # until Start returns
@@ -212,7 +226,7 @@ def _slow_step_sentences(trial: TrialIndex) -> Sequence[str]:
         "the leader's Raft usually puts an entry on applyCh only {} after a majority has it: commit when the reply "
         "arrives, and wake the thread that applies, instead of polling",
         "a handler usually answers only {} after its entry has come out of applyCh: wake it with a Condition, an Event "
-        "or a queue, instead of polling",
+        f"or a queue, instead of polling{waking}",
     )
 
 
@@ -241,7 +255,10 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[str]:
         server = max(last, key=lambda server: last[server].snapshot)
         made = trial.servers[server].made_snapshots
         if made and service.evidence.maxraftstate < 0:
-            yield f"the service of server {server} called Snapshot at {at(made[0])}: -1 means no snapshots at all"
+            yield (
+                f"the service of server {server} called Snapshot at {at(made[0])}: -1 means no snapshots at all"
+                f"{see(service.places.trimming())}"
+            )
         elif made and made[-1].size > 2 * made[0].size:
             yield (
                 f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes: does the service "
@@ -258,7 +275,7 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[str]:
     if not made and len(applied) > 10:
         yield (
             f"{said}, and its service did not call Snapshot for {len(applied)} applied entries: does every server "
-            "compare RaftStateSize() with maxraftstate after each entry?"
+            f"compare RaftStateSize() with maxraftstate after each entry?{see(service.places.trimming(), ' See')}"
         )
     elif made and made[-1].index in applied[-10:] and made[-1].number < known.saves[-1].number:
         yield (

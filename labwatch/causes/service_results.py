@@ -6,11 +6,14 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
+from kvraft.clerk_calls import MAX_CLERK_CALLS
 from kvraft.contradictions import Contradiction, first_contradiction
 from kvraft.operation import Operation
 from labwatch.causes.common import at, describe_fields
+from labwatch.causes.pointers import see
 from labwatch.causes.request_numbers import looks_repeated
 from labwatch.service_index import Entry, ServiceIndex, fields_of
+from labwatch.source import Line
 from raft.differences import short_repr
 
 
@@ -27,7 +30,22 @@ def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
             advice = "answer only when the operation has come out of applyCh"
             if operation.kind == "Get" and not service.entries(operation):
                 advice = "a leader that is cut off has old data, so let Gets pass through the log, too"
+            advice += see(service.handler(operation))
+            if operation.kind == "Get" and service.entries(operation):
+                advice += see(service.clerk(operation), ". If the server needs a new number for each Get, see also")
             yield f"server {answer.server} had no majority, and answered {operation}: {advice}"
+
+
+def clerk_sent_nothing(service: ServiceIndex) -> Iterator[str]:
+    """A write or a wrong Get returned, and no clerk had sent any request in the meantime."""
+    calls = service.evidence.calls
+    contradiction = first_contradiction(service.evidence.history)
+    if contradiction is None or not 0 < len(calls) < MAX_CLERK_CALLS:
+        return
+    for operation in (contradiction.write, contradiction.get):
+        is_silent = not any(operation.called <= call.sent <= operation.returned for call in calls)
+        if is_silent and not service.calls(operation) and operation.returned < math.inf:
+            yield f"{operation} returned, but its clerk had sent no request{see(service.clerk(operation))}"
 
 
 def changed_command(service: ServiceIndex) -> Iterator[str]:
@@ -88,15 +106,24 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
     if changed and str(first.took.command) != str(last.took.command):
         names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
         before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
-        yield f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
+        clerk = see(service.clerk(write))
+        yield f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number{clerk}"
     answer = service.answer(contradiction.get)
     for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
         for restored in _restored_snapshots(service, server, range(first.index, last.index)):
             yield (
                 f"{said}, and in between, {restored}. Do servers recognise a repeated operation, and do they restore "
-                "the table for that from the snapshot?"
+                f"the table for that from the snapshot?{see(_executing_and_decoding(service), ' See')}"
             )
-    yield f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once"
+    yield (
+        f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once"
+        f"{see(service.places.applying())}"
+    )
+
+
+def _executing_and_decoding(service: ServiceIndex) -> list[Line]:
+    places = service.places
+    return [*places.applying(), *places.readers("Encode")[:1], *places.readers("Decode")[:1]]
 
 
 def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
@@ -109,6 +136,7 @@ def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradictio
     question = "do servers share their data, in a global or class variable, or does a handler execute it too?"
     if any(known.snapshots for known in service.trial.servers.values()):
         question += " Or does a snapshot contain entries after its index?"
+    question += see(service.places.applying(), " See")
     yield f"{write} was executed twice, though only entry {entries[0].index} of the log contains it: {question}"
 
 
@@ -150,13 +178,19 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
     if entries:
         said = f"{write} returned before any server had applied its entry {entries[0].index}"
     started = [entry for entry in service.entries(write) if answer and entry.took.server == answer.server]
-    if answer and started:
-        yield f"{said}: server {answer.server} answered {_instead_of_waiting(service, started[-1], answer.ended)}"
     yield from looks_repeated(service, write)
+    if answer and started:
+        when = _instead_of_waiting(service, started[-1], answer.ended)
+        places = service.handler(write)
+        if next(call.operation for call in service.evidence.calls if call.clerk == answer.clerk) is write:
+            when += " Or does the server take a clerk's first number for an executed one?"
+            places += service.clerk(write)
+        yield f"{said}: server {answer.server} answered {when}{see(places, ' See')}"
     if answer:
         yield (
             f"{said}: server {answer.server} answered without passing it to Start. Does the server confirm only what "
             "it has executed, and does the clerk retry until then?"
+            f"{see([*service.handler(write), *service.clerk(write)], ' See')}"
         )
 
 
@@ -197,7 +231,7 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
     said = f"{operation} returned, but no applied entry contains it"
     if service.applied_entries(operation):
         said = f"{operation} returned without a confirmation"
-    question = "does the clerk retry until a server confirms the operation?"
+    question = f"does the clerk retry until a server confirms the operation?{see(service.clerk(operation), ' See')}"
     if answer.reply is None:
         yield f"{said}, and its last Call, to server {answer.server}, returned False: {question}"
         return
@@ -240,13 +274,15 @@ def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> 
         return
     if started := [entry for entry in service.entries(get) if entry.took.server == server]:
         when = _instead_of_waiting(service, started[-1], answer.ended)
-        yield f"{get} is wrong, and server {server} answered it {when}"
+        both = see([*service.handler(get), *service.clerk(get)], " See")
+        yield f"{get} is wrong, and server {server} answered it {when}{both}"
     entries = service.applied_entries(write) if write else []
     has_gets = any(o.kind == "Get" for entry in service.log.values() for o in entry.operations)
     if entries and not has_gets and _last_applied(service, server, answer.sent) < entries[0].index:
         yield (
             f"{get} lacks the effect of {write}: server {server} answered it before it had applied entry "
             f"{entries[0].index}. Gets do not pass through the log, so a leader that is cut off or new has old data"
+            f"{see(service.handler(get))}"
         )
 
 
@@ -262,6 +298,7 @@ def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradict
         yield (
             f"{get} lacks the value of {write}. The clerk had sent this Get again after its entry {entries[0].index} "
             "was applied: does a server also return the value for a repeated Get?"
+            f"{see([*service.handler(get), *service.places.applying()], ' See')}"
         )
 
 
@@ -288,25 +325,28 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
         yield (
             f"{said}, and server {server} applied that entry only while it handled the Get. Does the handler wait "
             "until its own operation comes out of applyCh, and read the value only then? Does every server execute it?"
+            f"{see([*service.handler(contradiction.get), *service.places.applying()], ' See')}"
         )
     restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
     if restored:
         executes = "" if server in by_server or server not in entry.applied else f"did server {server} execute it, "
         yield (
             f"{said}, and {restored}: {executes}does the snapshot contain all data up to its index, and does the "
-            "server restore it?"
+            f"server restore it?{see(service.places.restoring(), ' See')}"
         )
     if server not in by_server and entry.took.server in by_server:
         yield (
             f"{said}. Its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
-            "not: does every server execute all that comes out of applyCh?"
+            f"not: does every server execute all that comes out of applyCh?{see(service.places.applying(), ' See')}"
         )
     skip = f"did server {server} skip it, for example as a repeated operation"
+    executing = service.places.applying()
     if write.kind == "Put" and contradiction.kind == "replaced":
-        yield f"{said}: {skip}, or does a Put keep the old value?"
+        yield f"{said}: {skip}, or does a Put keep the old value?{see(executing, ' See')}"
     if not contradiction.get.value:
-        yield f"{said}: {skip}, or does the result of the Get not reach its clerk?"
-    yield f"{said}: {skip}, or undo it with a later one?"
+        way = see([*executing, *service.handler(contradiction.get)[:1], *service.clerk(contradiction.get)], " See")
+        yield f"{said}: {skip}, or does the result of the Get not reach its clerk?{way}"
+    yield f"{said}: {skip}, or undo it with a later one?{see(executing, ' See')}"
 
 
 def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:

@@ -64,16 +64,16 @@ SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
             SAVED,
             SAVED.partition("\n")[2],
             "TestPersist12C",
-            r"does Make reach myraft\.py:\d+, which reads the saved state",
+            r"Make does not reach myraft\.py:\d+, which reads the saved state, because no line calls .* readPersist",
         ),
         (
             SAVED,
             '        """The ticker will send Raft.RequestVote."""\n',
             "TestInitialElection2A",
-            r"is the Call at myraft\.py:[23]\d\d reached\?",  # not the line of the docstring
+            r"the Call at myraft\.py:[23]\d\d is not reached",  # not the line of the docstring
         ),
     ],
-    ids=["how many said yes", "what may not be reached", "a docstring is no Call"],
+    ids=["how many said yes", "what is not reached", "a docstring is no Call"],
 )
 def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
     shipped = (REPOSITORY / "raft/raft.py").read_text()
@@ -129,7 +129,7 @@ VARIANTS = {
         "    def ticker(self):\n        from concurrent.futures import ThreadPoolExecutor\n"
         "        ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))\n",
         "TestInitialElection2A",
-        r"is the Call at myraft.py:11 reached\? \(A pool keeps exceptions until",
+        r"the Call at myraft.py:11 reached\? \(A pool keeps exceptions until",
     ),
     "never commits": ("    def advanceCommitIndex(self):\n        pass\n", "TestBasicAgree2B", r"a majority, but LeaderCommit was still 0"),
     "saves nothing": ("    def persist(self, *rest):\n        pass\n", "TestPersist12C", r"no server has ever saved anything"),

@@ -51,7 +51,7 @@ EARLY = {"committed = self.commit(Op(args.Op, args.Key, args.Value, args.Client,
 MISTAKES = {
     "reuses a number": (
         {NUMBER: NUMBER.replace("1", "self.number != 7")}, "TestBasic3A",
-        r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7$",
+        r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7; see .*PutAppend \(client.py:\d+\)$",
     ),
     "decreases its number": (
         {NUMBER: NUMBER.replace("1", "1 if self.number < 20 else -1000")}, "TestBasic3A",

@@ -1,0 +1,109 @@
+"""Phrases that point to the functions of a solution in which a mistake may be (labwatch.code_places).
+
+If a place is not found, its part of the phrase is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from labwatch import code_patterns
+from labwatch.code_places import describe, distinct
+from labwatch.source import Line
+from labwatch.trial_index import HANDLERS, TrialIndex
+
+MAX_FUNCTIONS = 4  # more of them would point nowhere
+
+
+def setters(trial: TrialIndex, *variables: str) -> list[Line]:
+    """The functions with which a leader assigns some of the paper's variables, as far as this trial needs them."""
+    left_out = set(HANDLERS.values())
+    if not any(trial.calls_of("install")):
+        left_out |= {trial.places.enclosed(line).function for line in trial.source.calls("InstallSnapshot")}
+    return [line for variable in variables for line in trial.places.setters(variable) if line.function not in left_out]
+
+
+def see(lines: Iterable[Line | None], words: str = "; see") -> str:
+    """Continue a sentence with some words and the functions of these lines."""
+    known = distinct(lines)
+    return f"{words} {describe(known)}" if 0 < len(known) <= MAX_FUNCTIONS else ""
+
+
+def builder(trial: TrialIndex, kind: str) -> Line | None:
+    """The line that creates the requests of a kind."""
+    first = next(trial.calls_of(kind), None)
+    return trial.places.builder(first.sent.request.args_type.__name__) if first else None
+
+
+def election(trial: TrialIndex) -> str:
+    """The function that begins an election, or else "the candidate"."""
+    return describe([builder(trial, "vote")]) or "the candidate"
+
+
+def election_timer(trial: TrialIndex) -> str:
+    """The function that decides to begin an election, or else "the thread that starts elections"."""
+    line = builder(trial, "vote")
+    callers = trial.places.uses(line) if line else []
+    return describe(callers if len(callers) == 1 else []) or "the thread that starts elections"
+
+
+def term_adopters(trial: TrialIndex) -> list[Line]:
+    """The functions that assign currentTerm, without the one that begins an election."""
+    candidate = builder(trial, "vote")
+    lines = trial.places.setters("currentTerm")
+    return [line for line in lines if not candidate or line.function != candidate.function]
+
+
+def saves(trial: TrialIndex) -> list[Line]:
+    """The functions that pass data to the persister, or that have the usual names for this."""
+    methods = "Save", "SaveRaftState", "SaveStateAndSnapshot"
+    lines = [line for method in methods for line in trial.places.readers(method)]
+    return [*lines, *(head for _, head in trial.source.functions("persist", "save"))]
+
+
+def after_call(trial: TrialIndex, kind: str, *more: Line) -> str:
+    """The code that handles the reply of an RPC, and the functions of `more`."""
+    readers = [reader for line in trial.places.calls(HANDLERS[kind])[:1] for reader in trial.places.reply_readers(line)]
+    return f"what follows {trial.call_site(kind)}{see([*readers, *more], ', in') or see(more, ', in')}"
+
+
+def puts(trial: TrialIndex) -> list[Line]:
+    """The lines of the Raft that use applyCh."""
+    lines = trial.places.readers("applyCh")
+    return [line for line in lines if line.file == lines[0].file]
+
+
+def way_to_call(trial: TrialIndex, kind: str) -> str:
+    """The Call of an RPC with its line, and the functions that lead there."""
+    lines = trial.places.calls(HANDLERS[kind])
+    way = trial.places.way_to(lines[0])[:-1] if lines else []
+    return trial.call_site(kind) + see(way, ", and the way there through")
+
+
+def unsent(trial: TrialIndex, method: str, first: str = "") -> str:
+    """Name the line that should send an RPC, to end a sentence which says that no server sent it.
+
+    `first` is a question to ask before.
+    """
+    lines = trial.places.calls(method)
+    if not lines:
+        return f'; no line has "Raft.{method}"'
+    if reason := never_runs(trial, lines):
+        return f": the Call at {lines[0]} is not reached, because {reason}"
+    way = trial.places.way_to(lines[0])[:-1]
+    return f": {first}is the Call at {lines[0]} reached?{hidden_errors(trial)}{see(way, ' The way there is through')}"
+
+
+def never_runs(trial: TrialIndex, lines: list[Line]) -> str:
+    """A reason in the source why none of these lines runs, or ""."""
+    unused = [trial.places.unused_before(line) for line in lines]
+    if all(unused):
+        return f"no line calls or starts {describe(unused[:1])}"
+    if thread := next(code_patterns.unstarted_threads(trial.source), None):
+        return f"no line starts the Thread that {describe([thread])} creates"
+    return ""
+
+
+def hidden_errors(trial: TrialIndex) -> str:
+    """Remind users of a thread pool that it hides exceptions."""
+    return " (A pool keeps exceptions until result() is called.)" if trial.source.reads("submit") else ""

@@ -1,0 +1,99 @@
+"""Tests of how the diagnoses find the functions of a solution by their jobs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.service import files_of_service, find_service
+from labwatch.code_patterns import unstarted_threads
+from labwatch.code_places import Places, describe
+from labwatch.service_places import ServicePlaces
+from labwatch.source import Line, Source
+
+RAFT = """
+def Make():
+    return Raft()
+
+class Raft:
+    def __init__(self):
+        self.term = self.votes = 0
+        Thread(target=self.ticker).start()
+
+    def sendRequestVote(self, args, reply):  # from the skeleton
+        return self.peer.Call("Raft.RequestVote", args, reply)
+
+    def ticker(self):
+        self.stand()
+
+    def stand(self):
+        self.term += 1
+        def ask():
+            self.peer.Call("Raft.RequestVote", RequestVoteArgs(self.term), reply)
+            self.follow(reply.Term)
+        ask()
+
+    def follow(self, term):
+        self.term = term
+
+    def RequestVote(self, args, reply):
+        reply.Term = self.term
+"""
+START = "        Thread(target=self.ticker).start()\n"
+
+
+def source_of(folder: Path, text: str) -> Source:
+    (folder / "r.py").write_text(text)
+    return Source([folder / "r.py"])
+
+
+def names(lines: list[Line]) -> list[str]:
+    return [line.function for line in lines]
+
+
+def test_call_in_an_unused_helper_is_not_the_one_to_look_at(tmp_path: Path) -> None:
+    places = Places(source_of(tmp_path, RAFT))
+    used, unused = places.calls("RequestVote")
+    assert describe(places.way_to(used)) == "__init__ (r.py:8), ticker (r.py:14) and stand (r.py:19)"
+    assert (places.unused_before(used), places.unused_before(unused).function) == (None, "sendRequestVote")
+
+
+@pytest.mark.parametrize(
+    ("start", "unused"),
+    [("", "ticker"), ("        getattr(self, 'ticker')()\n", None), ("        pass\n    JOBS = [ticker]\n", None)],
+    ids=["forgotten", "by its name", "in a table"],
+)
+def test_function_is_unused_only_if_nothing_can_call_it(tmp_path: Path, start: str, unused: str | None) -> None:
+    source = source_of(tmp_path, RAFT.replace(START, start))
+    found = Places(source).unused_before(source.calls("RequestVote")[1])
+    assert (found and found.function) == unused
+
+
+def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
+    places = Places(source_of(tmp_path, RAFT))
+    assert names(places.setters("currentTerm")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
+    assert names(places.reply_readers(places.calls("RequestVote")[0])) == ["follow"]
+    assert places.builder("RequestVoteArgs").function == "stand"
+    assert places.setters("commitIndex") == []
+
+
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [("Thread(target=f)\nother.start()", 1), ("t = Thread(target=f)", 1), ("t = Thread(target=f)\nt.start()", 0)],
+)
+def test_thread_that_is_never_started(tmp_path: Path, text: str, count: int) -> None:
+    assert len(list(unstarted_threads(source_of(tmp_path, text)))) == count
+
+
+def test_clerk_and_server_may_have_methods_of_the_same_name() -> None:
+    places = ServicePlaces(Source(files_of_service(find_service("kvraft", REPOSITORY))))
+    found = [*places.clerk("Put"), *places.handler("KVServer.PutAppend"), *places.applying()]
+    assert [f"{line.file} {line.function}" for line in found] == [
+        "client.py PutAppend",
+        "server.py PutAppend",
+        "server.py commit",
+        "server.py applier",
+        "server.py execute",
+    ]
