@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import signal
 from pathlib import Path
 from random import Random
 
@@ -12,14 +13,15 @@ from conftest import REPOSITORY
 from fork_server import run_module
 from labrun.hunt import patterns
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.scenario import Scenario, Step
-from mutation import report
+from labrun.hunt.generate import from_pattern
+from labrun.options import Amount
+from mutation import explanations, report, steps
 from mutation.changes import add_probes, find_changes
 from mutation.judgements import FOLDER, Judgement, read_judgements
 from mutation.measurement import Measurement
 from mutation.results import Results
 from mutation.steps import Finding
-from mutation.subject import Subject
+from mutation.subject import Mutant, Subject
 
 SOLUTIONS = {
     "raft": "raft/raft.py",
@@ -32,6 +34,17 @@ SOLUTIONS = {
 @functools.cache
 def subject(name: str) -> Subject:
     return Subject.find(str(REPOSITORY / SOLUTIONS[name]), is_service=name == "kvraft")
+
+
+def find_mutant(solution: str, place: str, kind: str) -> Mutant:
+    """Return the only change of this kind whose name begins with `place`."""
+    (mutant,) = (m for name, m in subject(solution).mutants.items() if name.startswith(place) and m.change.kind == kind)
+    return mutant
+
+
+def run_test(solution: str, mutant: Mutant, test: str) -> Finding:
+    baseline = steps.Baseline(test, cpu=1.0, lines={(mutant.file, mutant.change.line)})
+    return steps.run_tests(subject(solution), mutant, [baseline], seed=1)
 
 
 # --- changes ---
@@ -144,6 +157,74 @@ def test_every_listed_change_exists(file: Path) -> None:
     assert read_judgements(file.stem).keys() <= subject(file.stem).mutants.keys()
 
 
+def test_findings_are_kept_when_the_time_is_over() -> None:
+    def findings():
+        yield "warning"
+        signal.raise_signal(signal.SIGPROF)
+        yield "lab"
+
+    assert steps.in_fork(findings()) == ["warning"]
+
+
+# --- likely causes ---
+
+
+@pytest.mark.parametrize(
+    ("functions", "aim"),
+    [
+        ([], "no cause"),
+        ([""], "no place"),
+        (["", "stepDown ticker"], "changed function"),
+        (["followNewerTerm"], "caller or callee"),
+        (["stepDown", "ticker"], "elsewhere"),
+    ],
+)
+def test_aim_of_causes(functions: list[str], aim: str) -> None:
+    mutant = find_mutant("raft", "stepDown | self.role", "delete")
+    lines = {
+        line.partition("(")[0].split()[-1]: n
+        for n, line in enumerate(mutant.change.source.splitlines(), 1)
+        if "def " in line
+    }
+    causes = [" and ".join(f"raft.py:{lines[name]}" for name in names.split()) for names in functions]
+    assert explanations.aim(causes, mutant) == aim
+
+
+EXPLAINED = [
+    ("raft", "ticker | while", "never", "TestInitialElection2A", "The way there is through"),
+    ("raft", "go | thread.start()", "delete", "TestInitialElection2A", "no line starts the Thread"),
+    ("raft", "GetState", "self.role == LEADER: !=", "TestInitialElection2A", "had never asked for votes"),
+    ("raft", "RequestVote | self.followNewerTerm", "delete", "TestInitialElection2A", "first adopt a newer term"),
+    ("raft", "startElection | self.role", "delete", "TestInitialElection2A", "whether the server is a candidate"),
+    ("raft", "startElection | self.go(", "twice", "TestPersist22C", "had granted 2 of its requests"),
+    ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "becomes a follower"),
+    ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "see what follows the Call"),
+    ("raft", "advanceCommitIndex | self.commitIndex", "delete", "TestBasicAgree2B", "LeaderCommit was still 0"),
+    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "can two threads put messages"),
+    ("raft", "Start | self.persist()", "delete", "TestPersist32C", "save after every change, also in Start"),
+    ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),
+    ("kvraft", "client.PutAppend | self.number", "delete", "TestOnePartition3A", "a clerk's first number"),
+    ("kvraft", "server.execute | self.data[op.Key] = op.Value", "delete", "TestOnePartition3A", "skip it"),
+]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(("solution", "place", "kind", "test", "words"), EXPLAINED)
+def test_cause_points_to_the_changed_function(solution: str, place: str, kind: str, test: str, words: str) -> None:
+    mutant = find_mutant(solution, place, kind)
+    causes = run_test(solution, mutant, test).causes
+    assert any(words in cause for cause in causes), causes
+    assert explanations.aim(causes, mutant) == "changed function", causes
+
+
+@pytest.mark.release
+def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
+    mutant = find_mutant("raft", "InstallSnapshot | self.persist(args.Data)", "early")
+    finding = steps.run_hunt(subject("raft"), mutant, [], seed=1, amount=Amount(scenarios=400))
+    assert "replaced its saved snapshot" in finding.causes[-1]
+    assert explanations.aim(finding.causes, mutant) == "changed function"
+
+
 # --- the command ---
 
 
@@ -173,6 +254,7 @@ def test_sample_of_changes_is_caught_or_listed(tmp_path: Path, solution: str, te
 
 # --- mistakes that only a pattern of a hunt shows ---
 
+STILL_LEADING = "self.stillLeading(reply.Term, args.Term)"
 NEEDED = [
     ("late_votes", 3, "askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term", "1 of 3 votes"),
     ("rival_candidates", 3, "RequestVote | self.persist()", "delete", "RequestVote, rule 2"),
@@ -187,9 +269,14 @@ NEEDED = [
     ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "failed to reach agreement"),
     ("forgotten_term", 3, "followNewerTerm | self.persist()", "delete", "increases monotonically"),
     ("conflict_after_snapshot", 3, "backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
-    ("conflict_after_snapshot", 3, "backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
+    ("snapshot_after_conflict", 3, "backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
     ("two_snapshots", 3, "InstallSnapshot | self.commitIndex = index", "delete", "IndexError"),
     ("busy_service", 3, "Snapshot | self.persist(snapshot)", "early", "apply out of order"),
+    ("late_entries", 3, "AppendEntries | if min(", "without args.LeaderCommit", "older than the server's state"),
+    ("only_a_snapshot", 3, "InstallSnapshot | self.applying.notify()", "delete", "snapshot not applied"),
+    ("refused_snapshot", 3, "snapshotSender.send | if not", f"without {STILL_LEADING}", "failed to reach agreement"),
+    ("snapshot_over_conflict", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
+    ("figure_8", 5, "Start | self.advanceCommitIndex()", "early", "IndexError"),
     ("conflicting_log", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
     ("two_lost_leaders", 3, "backUp | if index > ", "always", "failed to reach agreement"),
     ("minority", 5, "AppendEntries | self.commitIndex = ", "without args.LeaderCommit", "2 of 5 servers"),
@@ -200,12 +287,11 @@ NEEDED = [
 @pytest.mark.release
 @pytest.mark.parametrize(("pattern", "servers", "place", "kind", "words"), NEEDED)
 def test_pattern_shows_a_mistake(pattern: str, servers: int, place: str, kind: str, words: str) -> None:
-    raft = subject("raft")
-    (mutant,) = (m for name, m in raft.mutants.items() if name.startswith(place) and m.change.kind == kind)
-    with raft.copy({mutant.file: mutant.change.source}) as copy:
+    mutant = find_mutant("raft", place, kind)
+    with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
         for seed in range(60):
-            steps = (Step("wait", pause=1000), Step("cast"), *getattr(patterns, pattern)(Random(seed)))
-            outcome = execute(Target(copy.raft, "2D"), Scenario("2D", servers, steps), seed)
+            scenario = from_pattern(Random(seed), patterns.Pattern(getattr(patterns, pattern), (servers,), "2D"), "2D")
+            outcome = execute(Target(copy.raft, "2D"), scenario, seed)
             if any(words in text for text in (outcome.message, *outcome.warnings.values())):
                 return
     pytest.fail("60 runs of the pattern have not shown the mistake")

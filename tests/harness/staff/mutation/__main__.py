@@ -24,7 +24,7 @@ from labrun import HOME
 from labrun.options import Amount
 from labrun.solution import SHIPPED, SolutionError
 
-from . import report
+from . import explanations, report
 from .judgements import read_judgements
 from .measurement import Measurement
 from .results import Result, Results
@@ -47,7 +47,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--again", choices=["tests", "hunt"], help="measure this stage again where no lab test has caught the change")
     add("--results", type=Path, default=HOME / ".pytest_cache/mutation", metavar="FOLDER", help="keeps the results")
     add("--report", action="store_true", help="measure nothing, and report the stored results")
-    add("--causes", action="store_true", help="also report likely causes that point to an unchanged function")
+    add("--causes", action="store_true", help="also report where the likely causes point")
     add("--show", action="store_true", help="measure nothing, and print each change as a diff")
     return parser.parse_args(argv)
 
@@ -93,8 +93,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         measurement.measure(name)
         print(f"{results.step(name, options.seeds):8}{name}", flush=True)
     problems = list(report.problems(measurement, names))
-    causes = report.misplaced_causes(measurement, names) if options.causes else ()
-    print(*causes, *problems, "", *report.table(measurement, names), sep="\n")
+    causes = explanations.report(measurement, names) if options.causes else ()
+    print(*causes, *problems, *report.times(measurement, names), "", *report.table(measurement, names), sep="\n")
     return 1 if problems else 0
 
 

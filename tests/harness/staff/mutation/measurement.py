@@ -15,11 +15,7 @@ from .subject import Subject
 
 @dataclass
 class Measurement:
-    """The steps for the changes of one solution.
-
-    A change that passes the lab's tests with the first seed gets only hunts with the other seeds. A harmless change gets
-    only the first seed, and a shorter hunt.
-    """
+    """The steps for the changes of one solution. A harmless change gets only the first seed, and a shorter hunt."""
 
     subject: Subject
     results: Results
@@ -44,19 +40,14 @@ class Measurement:
     def _measure_with(self, name: str, seed: int, amount: Amount | None) -> None:
         mutant, extent = self.subject.mutants[name], f"{len(self.tests)} tests"
         tests = self.results.get(name, seed, "tests")
-        is_due = tests is None or (tests.finding.step not in ("crash", "lab") and tests.extent != extent)
-        if is_due and (seed == self.seeds[0] or not self._passes_tests(name, self.seeds[0])):
+        if tests is None or (tests.finding.step not in ("crash", "lab") and tests.extent != extent):
             self.results.add(name, seed, "tests", extent, run_tests(self.subject, mutant, self._baseline(seed), seed))
-        if amount is None or not self._passes_tests(name, seed):
+        if amount is None or self.results.get(name, seed, "tests").finding.step != "none":
             return
         hunt = self.results.get(name, seed, "hunt")
         if hunt is None or (hunt.finding.step == "none" and _is_longer(amount, Amount.parse(hunt.extent))):
             finding = run_hunt(self.subject, mutant, self._baseline(self.seeds[0]), seed, amount)
             self.results.add(name, seed, "hunt", amount.word, finding)
-
-    def _passes_tests(self, name: str, seed: int) -> bool:
-        tests = self.results.get(name, seed, "tests")
-        return tests is None or tests.finding.step == "none"
 
     def _baseline(self, seed: int) -> list[Baseline]:
         if not self._baselines:

@@ -1,16 +1,13 @@
-"""The report of a measurement: the table, the changes that pass, outdated judgements, and misplaced likely causes."""
+"""The report of a measurement: the table, the times, the changes that pass, and outdated judgements."""
 
 from __future__ import annotations
 
-import ast
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from statistics import median
 
-from .changes import functions
 from .measurement import Measurement
 from .steps import STEPS
-from .subject import Mutant
 
 COLUMNS = {
     "crash": "crash",
@@ -39,6 +36,14 @@ def _column(measurement: Measurement, name: str) -> str | None:
     return "harmless" if step == "none" and judgement and judgement.is_harmless else step
 
 
+def times(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
+    """Yield a line for the tests and one for the hunts: the processor time until they have caught a change."""
+    findings = [finding for name in names for finding in measurement.results.findings(name, measurement.seeds)]
+    for stage, steps in (("the tests", STEPS[:-2]), ("a hunt", ("hunt",))):
+        if seconds := [finding.cpu for finding in findings if finding.step in steps]:
+            yield f"{stage} caught a change after {median(seconds):.1f} s (median), and after {max(seconds):.1f} s at most"
+
+
 def problems(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     """Yield a line for each change that passes without a judgement, and for each judgement that no longer holds."""
     for name in measurement.judgements.keys() - measurement.subject.mutants.keys():
@@ -52,35 +57,3 @@ def problems(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
             yield f"listed as harmless, but {findings[0].test} reports it: {name}\n    {findings[0].message}"
         elif step in STEPS[:-1] and judgement:
             yield f"listed as missed, but caught: {name}"
-
-
-def misplaced_causes(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
-    """Yield the first likely cause of each failure if it names lines, but none near the change.
-
-    A line is near the change if it is in the changed function, or in one that calls this function.
-    """
-    for name in names:
-        mutant = measurement.subject.mutants[name]
-        for finding in measurement.results.findings(name, measurement.seeds)[:1]:
-            named = functions_in(finding.causes[0], mutant) if finding.causes else set()
-            if named and not named & functions_near(mutant):
-                yield f"{name}\n    {finding.test} points to {', '.join(sorted(named))}: {finding.causes[0]}"
-
-
-def functions_near(mutant: Mutant) -> set[str]:
-    changed = mutant.change.function.partition(".")[0]
-    return {changed} | {
-        name.partition(".")[0]
-        for name, function in functions(ast.parse(mutant.change.source))
-        if any(changed in (getattr(node, "attr", None), getattr(node, "id", None)) for node in ast.walk(function))
-    }
-
-
-def functions_in(cause: str, mutant: Mutant) -> set[str]:
-    """Return the functions of a changed file in which a text names lines, as in "raft.py:12"."""
-    lines = [int(line) for line in re.findall(rf"\b{re.escape(mutant.file.name)}:(\d+)", cause)]
-    return {
-        name.partition(".")[0]
-        for name, function in functions(ast.parse(mutant.change.source))
-        if any(function.lineno <= line <= function.end_lineno for line in lines)
-    }

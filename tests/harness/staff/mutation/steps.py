@@ -7,6 +7,7 @@ verdict of `--paper`, and the warnings. All limits count processor time.
 from __future__ import annotations
 
 import builtins
+import contextlib
 import gc
 import math
 import os
@@ -15,16 +16,16 @@ import signal
 import time
 import traceback
 import warnings
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
 from labrun.evidence import causes_of
-from labrun.hunt.execute import Target
+from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Hunt
 from labrun.options import Amount
-from labrun.record import LAB_WARNING, cause_of, message_of
+from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
 from labrun.virtual_time import VirtualTrial, no_output, paused_garbage_collector
 
 from .changes import add_probes
@@ -35,7 +36,7 @@ STEPS: tuple[Step, ...] = get_args(Step)
 """The ways to catch a change, in the order of preference. A crash is an exception or an endless loop in a lab test."""
 
 CRASHES = ("died", "import", "spin", "memory")  # causes
-STALL_FACTOR, STALL_SECONDS = 10, 2.0  # a trial stalls after this multiple of its usual processor time, plus seconds
+MAX_EXTRA_TIME = 60.0  # s that the tests of a change may take longer than those of the unchanged solution
 PROBE = "_mutation_probe"
 
 T = TypeVar("T")
@@ -50,6 +51,8 @@ class Finding:
     message: str = ""
     causes: tuple[str, ...] = ()  # the likely causes that a student would see
     scenarios: int = 0  # of the hunt
+    cpu: float = 0.0  # s until this finding
+    is_failure: bool = False  # and not a warning
 
 
 @dataclass(frozen=True)
@@ -63,10 +66,6 @@ class Baseline:
 
 class UnchangedFails(Exception):
     """The unchanged solution does not pass a test without warnings, so results for its changes would mean nothing."""
-
-
-class Stalled(Exception):
-    """A forked process has used up its processor time."""
 
 
 def measure_baselines(subject: Subject, tests: Iterable[str], seed: int) -> list[Baseline]:
@@ -85,7 +84,7 @@ def measure_baselines(subject: Subject, tests: Iterable[str], seed: int) -> list
         return Baseline(test, time.process_time() - began, reached)
 
     with subject.copy(probed) as copy:
-        baselines = in_fork(lambda: [measure(copy, test) for test in tests])
+        baselines = in_fork(measure(copy, test) for test in tests)
     return sorted(baselines, key=lambda baseline: baseline.cpu)
 
 
@@ -93,38 +92,34 @@ def warm_up(subject: Subject) -> None:
     """Fill the caches of this process, so that each forked one finds the lab compiled."""
     with subject.copy({}) as copy:
         for part in subject.parts:
-            _hunt(copy, [part], 0, Amount(scenarios=1))
+            next(_hunt(copy, [part], 0, Amount(scenarios=1)))
     gc.collect()
     gc.freeze()
 
 
-def run_tests(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int) -> Finding:
-    """Run the lab's tests on a mutant until one fails.
+def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int) -> Finding:
+    """Run the lab's tests on a mutant until one fails, or until their time is over. Return the best finding.
 
     A trial that never reaches the change is left out, because it would repeat the trial of the unchanged solution.
     """
 
-    def run(copy: Copy) -> Finding:
-        best = Finding("none")
+    def run(copy: Copy) -> Iterator[Finding]:
+        signal.setitimer(signal.ITIMER_PROF, sum(baseline.cpu for baseline in baselines) + MAX_EXTRA_TIME)
         for baseline in _reaching(mutant, baselines):
-            signal.setitimer(signal.ITIMER_PROF, STALL_FACTOR * baseline.cpu + STALL_SECONDS)
-            best = min(best, _run_test(copy, baseline.test, seed), key=lambda finding: STEPS.index(finding.step))
-            if best.step in ("crash", "lab"):
-                break
-        return best
+            finding = _run_test(copy, baseline.test, seed)
+            yield replace(finding, cpu=time.process_time())
+            if finding.step in ("crash", "lab"):
+                return
 
     with subject.copy({mutant.file: mutant.change.source}) as copy:
-        try:
-            return in_fork(lambda: run(copy))
-        except Stalled:
-            return Finding("crash", message=f"a test needs more than {STALL_FACTOR} times its usual processor time")
+        return min(in_fork(run(copy)), key=lambda finding: STEPS.index(finding.step), default=Finding("none"))
 
 
 def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
     """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
     parts = sorted({baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]})
     with subject.copy({mutant.file: mutant.change.source}) as copy:
-        return in_fork(lambda: _hunt(copy, parts, seed, amount))
+        return in_fork(_hunt(copy, parts, seed, amount))[0]
 
 
 def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baseline]:
@@ -140,11 +135,10 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
             trial.run_and_check(repeatable=False)
         except Exception as e:
             cause = cause_of(e)
-            if cause in CRASHES:
-                return Finding("crash", test, message_of(e))
-            trial.repeat_with_journal(e)
-            causes = causes_of(trial, caught, trial.rules.broken, e)
-            return Finding("paper" if cause == "paper" else "lab", test, message_of(e), causes)
+            step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
+            if cause not in COSTLY:
+                trial.repeat_with_journal(e)
+            return Finding(step, test, message_of(e), _causes(trial, caught, e), is_failure=True)
     warned = [
         *trial.rules.warnings,
         *trial.rules.monitor.hints,
@@ -155,11 +149,11 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
     return Finding("warning", test, warned[0]) if warned else Finding("none")
 
 
-def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Finding:
-    """Hunt without shrinking. The part that has used the least processor time runs the next scenario."""
+def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Iterator[Finding]:
+    """Hunt without shrinking, and yield the result. The part with the least processor time runs the next scenario."""
     hunts = {part: Hunt(Target(copy.raft, part, service=copy.service), seed, amount) for part in parts}
     cpu = dict.fromkeys(parts, 0.0)
-    scenarios = 0
+    finding, scenarios = Finding("none"), 0
     while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
         part = min(parts, key=cpu.__getitem__)
         hunt, began = hunts[part], time.process_time()
@@ -167,32 +161,58 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Finding:
             hunt.try_next()
         cpu[part] += time.process_time() - began
         scenarios += 1
-        if message := hunt.found.outcome.message if hunt.found else next(iter(hunt.warnings.values()), ""):
-            return Finding("hunt", hunt.target.test, message, scenarios=scenarios)
-    return Finding("none", scenarios=scenarios)
+        if found := hunt.found or hunt.warned:
+            finding = _describe(hunt.target, found.outcome)
+            break
+    yield replace(finding, scenarios=scenarios, cpu=sum(cpu.values()))
 
 
-def in_fork(function: Callable[[], T]) -> T:
-    """Call a function in a forked process, and return or raise what it does. Raises Stalled after SIGPROF."""
+def _describe(target: Target, outcome: Outcome) -> Finding:
+    """Return the finding for a scenario with a failure or a warning."""
+    trial = target.trial(outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True)
+    try:
+        with no_output():
+            trial.run_and_check(repeatable=False)
+    except Exception as e:
+        return Finding("hunt", target.test, outcome.message, _causes(trial, [], e), is_failure=True)
+    return Finding("hunt", target.test, outcome.message or next(iter(outcome.warnings.values())))
+
+
+def _causes(trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> tuple[str, ...]:
+    loop = [trial.busy_loop.message] if trial.busy_loop else []
+    return *loop, *causes_of(trial, caught, trial.rules.broken, error)
+
+
+def in_fork(items: Iterator[T]) -> list[T]:
+    """Run a generator in a forked process, and return its items, or raise what it raises.
+
+    If SIGPROF ends the process, return the items until then.
+    """
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:
         try:
-            try:
-                result: object = function()
-            except Exception as e:
-                e.add_note(traceback.format_exc())
-                result = e
-            with open(writing, "wb") as pipe:
-                pickle.dump(result, pipe)
+            _send(items, writing)
         finally:
             os._exit(0)
     os.close(writing)
-    with open(reading, "rb") as pipe:
-        data = pipe.read()
-    if os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == -signal.SIGPROF:
-        raise Stalled
-    result = pickle.loads(data)
-    if isinstance(result, Exception):
-        raise result
-    return result
+    received = []
+    with open(reading, "rb") as pipe, contextlib.suppress(EOFError):
+        while True:
+            received.append(pickle.load(pipe))
+    status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if status not in (0, -signal.SIGPROF):
+        raise ChildProcessError(f"a forked process ended with status {status}")
+    if received and isinstance(received[-1], Exception):
+        raise received[-1]
+    return received
+
+
+def _send(items: Iterator[object], descriptor: int) -> None:
+    with open(descriptor, "wb", buffering=0) as pipe:
+        try:
+            for item in items:
+                pickle.dump(item, pipe)
+        except Exception as e:
+            e.add_note(traceback.format_exc())
+            pickle.dump(e, pipe)

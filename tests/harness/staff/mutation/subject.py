@@ -11,7 +11,7 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.service import find_service
+from labrun.service import files_of_service, find_service
 from labrun.settings import PARTS, SERVICE_PARTS
 from labrun.solution import SHIPPED, Solution, find
 
@@ -57,12 +57,8 @@ class Subject:
     @cached_property
     def sources(self) -> dict[Path, str]:
         """The solution's own files, with their contents."""
-        root = self.solution.root
-        clerk = [root / "client.py"] if self.is_service and self.solution.file.name == "server.py" else []
-        files = [
-            file for file in (*self.solution.likely_files(), *clerk) if file.is_relative_to(root) and file.exists()
-        ]
-        return {file: file.read_text() for file in files}
+        files = files_of_service(self.solution) if self.is_service else self.solution.likely_files()
+        return {file: file.read_text() for file in files if file.is_relative_to(self.solution.root)}
 
     @cached_property
     def mutants(self) -> dict[str, Mutant]:
