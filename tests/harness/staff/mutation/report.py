@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from .measurement import Measurement
-from .steps import STEPS
+from .steps import OUT_OF_TIME, STEPS
 
 COLUMNS = {
     "crash": "crash",
@@ -51,7 +51,9 @@ def problems(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     for name in names:
         findings, judgement = measurement.results.findings(name, measurement.seeds), measurement.judgements.get(name)
         step = measurement.results.step(name, measurement.seeds)
-        if step == "none" and judgement is None:
+        if step == "none" and (late := next((f for f in findings if f.message == OUT_OF_TIME), None)):
+            yield f"not caught, and {late.test} {late.message}: {name}"
+        elif step == "none" and judgement is None:
             yield f"passes, and is not listed: {name}"
         elif step and judgement and judgement.is_harmless and findings[0].step != "none":
             yield f"listed as harmless, but {findings[0].test} reports it: {name}\n    {findings[0].message}"

@@ -37,6 +37,7 @@ STEPS: tuple[Step, ...] = get_args(Step)
 
 CRASHES = ("died", "import", "spin", "memory")  # causes
 MAX_EXTRA_TIME = 60.0  # s that the tests of a change may take longer than those of the unchanged solution
+OUT_OF_TIME = "has not ended in time"
 PROBE = "_mutation_probe"
 
 T = TypeVar("T")
@@ -69,22 +70,26 @@ class UnchangedFails(Exception):
 
 
 def measure_baselines(subject: Subject, tests: Iterable[str], seed: int) -> list[Baseline]:
-    """Run the unchanged solution. Return its trials, the cheapest first. Raises UnchangedFails."""
+    """Run the unchanged solution. Return its trials, the cheapest first. Raises UnchangedFails.
+
+    A Raft for lab 2 need not pass the tests of lab 3. If it does not, they are left out.
+    """
     files = list(subject.sources)
     probed = {file: add_probes(subject.sources[file], f"{PROBE}[{i}].add") for i, file in enumerate(files)}
 
-    def measure(copy: Copy, test: str) -> Baseline:
+    def measure(copy: Copy, test: str) -> Iterator[Baseline]:
         lines: list[set[int]] = [set() for _ in files]
         setattr(builtins, PROBE, lines)
         began = time.process_time()
         finding = _run_test(copy, test, seed)
-        if finding.step != "none":
-            raise UnchangedFails(f"the unchanged solution does not pass {test} with seed {seed}: {finding.message}")
         reached = {(file, line) for file, numbers in zip(files, lines, strict=True) for line in numbers}
-        return Baseline(test, time.process_time() - began, reached)
+        if finding.step == "none":
+            yield Baseline(test, time.process_time() - began, reached)
+        elif test[-2:] in subject.parts:
+            raise UnchangedFails(f"the unchanged solution does not pass {test} with seed {seed}: {finding.message}")
 
     with subject.copy(probed) as copy:
-        baselines = in_fork(measure(copy, test) for test in tests)
+        baselines = in_fork(baseline for test in tests for baseline in measure(copy, test))
     return sorted(baselines, key=lambda baseline: baseline.cpu)
 
 
@@ -103,21 +108,28 @@ def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], s
     A trial that never reaches the change is left out, because it would repeat the trial of the unchanged solution.
     """
 
+    tests = [baseline.test for baseline in _reaching(mutant, baselines)]
+
     def run(copy: Copy) -> Iterator[Finding]:
         signal.setitimer(signal.ITIMER_PROF, sum(baseline.cpu for baseline in baselines) + MAX_EXTRA_TIME)
-        for baseline in _reaching(mutant, baselines):
-            finding = _run_test(copy, baseline.test, seed)
+        for test in tests:
+            finding = _run_test(copy, test, seed)
             yield replace(finding, cpu=time.process_time())
             if finding.step in ("crash", "lab"):
                 return
 
     with subject.copy({mutant.file: mutant.change.source}) as copy:
-        return min(in_fork(run(copy)), key=lambda finding: STEPS.index(finding.step), default=Finding("none"))
+        findings = in_fork(run(copy))
+    best = min(findings, key=lambda finding: STEPS.index(finding.step), default=Finding("none"))
+    return (
+        Finding("none", tests[len(findings)], OUT_OF_TIME) if best.step == "none" and tests[len(findings) :] else best
+    )
 
 
 def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
     """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
-    parts = sorted({baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]})
+    reached = {baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]}
+    parts = [part for part in subject.parts if part in reached]
     with subject.copy({mutant.file: mutant.change.source}) as copy:
         return in_fork(_hunt(copy, parts, seed, amount))[0]
 
@@ -128,7 +140,8 @@ def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baselin
 
 def _run_test(copy: Copy, test: str, seed: int) -> Finding:
     lines: list[str] = []
-    trial = VirtualTrial(copy.raft, test_file(test), test, seed, lines.append, paper=True, service=copy.service)
+    service = copy.service_for(test)
+    trial = VirtualTrial(copy.raft, test_file(test), test, seed, lines.append, paper=True, service=service)
     with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
@@ -151,7 +164,7 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
 
 def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Iterator[Finding]:
     """Hunt without shrinking, and yield the result. The part with the least processor time runs the next scenario."""
-    hunts = {part: Hunt(Target(copy.raft, part, service=copy.service), seed, amount) for part in parts}
+    hunts = {part: Hunt(Target(copy.raft, part, service=copy.service_for(part)), seed, amount) for part in parts}
     cpu = dict.fromkeys(parts, 0.0)
     finding, scenarios = Finding("none"), 0
     while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
@@ -193,8 +206,9 @@ def in_fork(items: Iterator[T]) -> list[T]:
     if pid == 0:
         try:
             _send(items, writing)
-        finally:
             os._exit(0)
+        finally:
+            os._exit(1)
     os.close(writing)
     received = []
     with open(reading, "rb") as pipe, contextlib.suppress(EOFError):

@@ -11,11 +11,14 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.service import files_of_service, find_service
+from labrun.service import files_of_service, find_service, is_service_test
 from labrun.settings import PARTS, SERVICE_PARTS
 from labrun.solution import SHIPPED, Solution, find
 
 from .changes import Change, find_changes
+
+SERVICE_TESTS_FOR_RAFTS = ("TestSpeed3A", "TestSnapshotSize3B")
+"""Tests of lab 3 that demand more of a Raft than lab 2: it must send at once, and trim its log after single entries."""
 
 
 @dataclass(frozen=True)
@@ -52,7 +55,8 @@ class Subject:
     def tests(self) -> list[str]:
         """The lab's tests for this solution."""
         sources = (test_file(part).read_text() for part in self.parts)
-        return [test for source in sources for test in re.findall(r"^def (Test\w+)\(", source, re.MULTILINE)]
+        own = [test for source in sources for test in re.findall(r"^def (Test\w+)\(", source, re.MULTILINE)]
+        return own if self.is_service else [*own, *SERVICE_TESTS_FOR_RAFTS]
 
     @cached_property
     def sources(self) -> dict[Path, str]:
@@ -80,11 +84,8 @@ class Subject:
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(source)
             place = str(folder / self.solution.place.relative_to(root))
-            yield (
-                Copy(find(str(SHIPPED), HOME), find_service(place, HOME))
-                if self.is_service
-                else Copy(find(place, HOME))
-            )
+            raft, service = (str(SHIPPED), place) if self.is_service else (place, "kvraft")
+            yield Copy(find(raft, HOME), find_service(service, HOME))
 
 
 @dataclass(frozen=True)
@@ -92,7 +93,11 @@ class Copy:
     """The solutions for a trial, of which one is a copy of the subject."""
 
     raft: Solution
-    service: Solution | None = None
+    service: Solution
+
+    def service_for(self, test: str) -> Solution | None:
+        """Return the service if a test, or a part, needs one."""
+        return self.service if is_service_test(test) else None
 
 
 def test_file(test: str) -> Path:
