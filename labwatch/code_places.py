@@ -16,6 +16,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable
 
+from labwatch.code_patterns import unstarted_threads
 from labwatch.message_fields import plainly
 from labwatch.source import Line, Source
 
@@ -41,11 +42,9 @@ class Places:
         self._uses: dict[str, list[Line]] = defaultdict(list)  # by function: the lines that call it or pass it on
         classes = {node.name for node, _ in source.nodes if isinstance(node, ast.ClassDef) and _has_constructor(node)}
         for node, line in source.nodes:
-            if isinstance(node, (ast.Name, ast.Attribute)) and isinstance(node.ctx, ast.Load):
-                name = node.id if isinstance(node, ast.Name) else node.attr
-                name = "__init__" if name in classes else name
-                if name in self._heads and (use := self.enclosed(line)).function != name:
-                    self._uses[name].append(use)
+            name = "__init__" if _mentioned(node) in classes else _mentioned(node)
+            if name in self._heads and (use := self.enclosed(line)).function != name:
+                self._uses[name].append(use)
 
     def enclosed(self, line: Line) -> Line:
         """The line with the name of its outermost function; a nested function counts as a part of that one."""
@@ -57,6 +56,22 @@ class Places:
     def uses(self, line: Line) -> list[Line]:
         """The lines that call or start the function of this line."""
         return self._uses[self.enclosed(line).function]
+
+    def starters(self, line: Line) -> list[Line]:
+        """The lines that pass the function of this line on, as to a Thread."""
+        name = self.enclosed(line).function
+        calls = ((node, at) for node, at in self._source.nodes if isinstance(node, ast.Call))
+        return [at for call, at in calls if name in map(_mentioned, [*call.args, *(k.value for k in call.keywords)])]
+
+    def has_loop(self, line: Line) -> bool:
+        """Whether the function of this line contains a `while`."""
+        loops = (at for node, at in self._source.nodes if isinstance(node, ast.While))
+        return self.enclosed(line).function in {self.enclosed(at).function for at in loops}
+
+    def incrementer(self, variable: str) -> Line | None:
+        """The first line like `self.x += 1`, for a key of VARIABLES."""
+        sums = ((node.target, line) for node, line in self._source.nodes if isinstance(node, ast.AugAssign))
+        return next((self.enclosed(line) for target, line in sums if _is_variable(target, variable)), None)
 
     def readers(self, attribute: str) -> list[Line]:
         """The lines that read an attribute of any object, or call a method."""
@@ -76,31 +91,36 @@ class Places:
 
     def calls(self, method: str) -> list[Line]:
         """The lines that call a method of another server. Those in unused functions come last."""
-        return sorted(self._source.calls(method), key=lambda line: self.unused_before(line) is not None)
+        lines = self._source.calls(method)
+        return sorted(lines, key=lambda line: self.unused_before(line) is not None) if len(lines) > 1 else lines
 
     def builder(self, cls: str) -> Line | None:
-        """The first line of a function that creates an object of a class."""
+        """The first line in a function that creates an object of a class."""
         calls = ((node.func, line) for node, line in self._source.nodes if isinstance(node, ast.Call))
         lines = (line for called, line in calls if ast.unparse(called).rpartition(".")[2] == cls)
         return next((self.enclosed(line) for line in lines if line.function), None)
 
     def setters(self, variable: str) -> list[Line]:
-        """The first line of each function that assigns a key of VARIABLES."""
+        """The lines that assign a key of VARIABLES, one for each function."""
         return self._accesses(variable, (ast.Store,))
 
+    def initialisers(self, variable: str) -> list[Line]:
+        """The lines that replace a whole list or dict, such as nextIndex, one for each function."""
+        stores = ((node, line) for node, line in self._source.nodes if isinstance(node, ast.Attribute))
+        lines = {line[:2] for node, line in stores if isinstance(node.ctx, ast.Store) and _is_variable(node, variable)}
+        return [line for line in self.setters(variable) if line[:2] in lines]
+
     def users(self, variable: str) -> list[Line]:
-        """The first line of each function that reads or assigns a key of VARIABLES."""
+        """The lines that read or assign a key of VARIABLES, one for each function."""
         return self._accesses(variable, (ast.Store, ast.Load))
 
     def _accesses(self, variable: str, kinds: tuple[type[ast.expr_context], ...]) -> list[Line]:
         """Functions that create a server or read its saved state are left out."""
-        left_out = {self.ENTRY, "__init__", *(line.function for line in self.readers("ReadRaftState"))}
-        found: dict[str, Line] = {}
-        for node, line in self._source.nodes:
-            is_access = isinstance(node, (ast.Attribute, ast.Subscript)) and isinstance(node.ctx, kinds)
-            if is_access and re.fullmatch(VARIABLES[variable], plainly(_own_attribute(node))):
-                found.setdefault(self.enclosed(line).function, self.enclosed(line))
-        return [line for function, line in found.items() if function and function not in left_out]
+        restoring = (line for name in ("ReadRaftState", "NewDecoder", "Decode", "loads") for line in self.readers(name))
+        left_out = {self.ENTRY, "__init__", "", *(line.function for line in restoring)}
+        accesses = ((node, line) for node, line in self._source.nodes if isinstance(getattr(node, "ctx", None), kinds))
+        lines = (self.enclosed(line) for node, line in accesses if _is_variable(node, variable))
+        return distinct(line for line in lines if line.function not in left_out)
 
     def reply_readers(self, line: Line) -> list[Line]:
         """The other functions that get the term in the reply of an RPC, whose name is on this line.
@@ -117,18 +137,26 @@ class Places:
         return self._ways_to(line).get(self.ENTRY, [])[1:][-MAX_WAY:]
 
     def unused_before(self, line: Line) -> Line | None:
-        """The `def` of a function that leads to a line and is never used, if Make does not lead to this line."""
+        """The `def` of a function that leads to a line and is never used, if certainly nothing else leads there."""
         ways = self._ways_to(line)
-        if self.ENTRY in ways or "" in ways:  # "": a table of functions, for example
+        if any(map(self._may_run_unmentioned, ways)) or any(map(_computes_a_name, (n for n, _ in self._source.nodes))):
             return None
-        unused = (self._heads[name] for name in ways if name in self._heads and not self._uses[name])
-        return next((head for head in unused if not self._may_be_called_by_name(head.function)), None)
+        return next((self._heads[name] for name in ways if not self._uses[name]), None)
 
-    def _may_be_called_by_name(self, name: str) -> bool:
-        """Whether the lab, Python or `getattr` may call a function that no line mentions."""
+    def _may_run_unmentioned(self, name: str) -> bool:
+        """Whether the lab, Python or `getattr` may call a function that no line mentions. A module's body is ""."""
+        if name not in self._heads or name[0].isupper() or name == "run" or name.endswith("__"):
+            return True
         is_decorated = any(function.decorator_list for function, _ in self._source.functions(name))
-        is_hook = name[0].isupper() or name == "run" or name.endswith("__")
-        return is_hook or is_decorated or any(self._source.calls(name))
+        return is_decorated or any(self._source.calls(name))
+
+    def unstarted_before(self, line: Line) -> Line | None:
+        """A line that creates a Thread which is never started, and which is needed to get to another line."""
+        threads = list(unstarted_threads(self._source))
+        if not self._source.reads("start"):
+            return next(iter(threads), None)
+        only_uses = (self._uses[name][0][:2] for name in self._ways_to(line) if len(self._uses[name]) == 1)
+        return next((thread for use in only_uses for thread in threads if thread[:2] == use), None)
 
     def _ways_to(self, line: Line) -> dict[str, list[Line]]:
         """By function: the shortest way from there to a line."""
@@ -151,16 +179,33 @@ def _has_constructor(cls: ast.ClassDef) -> bool:
     return any(isinstance(node, ast.FunctionDef) and node.name == "__init__" for node in cls.body)
 
 
-def _own_attribute(node: ast.AST) -> str:
-    """The `x` of `self.x` or `self.x[i]`, or "". Fields of messages do not count."""
-    target = node.value if isinstance(node, ast.Subscript) else node
-    if isinstance(target, ast.Attribute) and ast.unparse(target.value).partition(".")[0] in ("self", "rf"):
-        return target.attr
+def _mentioned(node: ast.AST) -> str:
+    """The name that a node reads or imports under another name, or ""."""
+    match node:
+        case ast.Name(id=name, ctx=ast.Load()) | ast.Attribute(attr=name, ctx=ast.Load()):
+            return name
+        case ast.alias(name=name, asname=str()):
+            return name
     return ""
 
 
+def _computes_a_name(node: ast.AST) -> bool:
+    match node:
+        case ast.Call(func=ast.Name(id="getattr"), args=[_, name, *_]):
+            return not isinstance(name, ast.Constant)
+    return False
+
+
+def _is_variable(node: ast.AST, variable: str) -> bool:
+    """Whether a node is `self.x` or `self.x[i]`, for a key of VARIABLES. Fields of messages do not count."""
+    match node.value if isinstance(node, ast.Subscript) else node:
+        case ast.Attribute(value=owner, attr=name) if re.fullmatch(VARIABLES[variable], plainly(name)):
+            return ast.unparse(owner).partition(".")[0] in ("self", "rf")
+    return False
+
+
 def distinct(lines: Iterable[Line | None]) -> list[Line]:
-    """The first line of each function."""
+    """The lines, without the later ones of the same function."""
     first: dict[tuple[str, str], Line] = {}
     for line in filter(None, lines):
         first.setdefault((line.file, line.function), line)
@@ -169,5 +214,5 @@ def distinct(lines: Iterable[Line | None]) -> list[Line]:
 
 def describe(lines: Iterable[Line | None]) -> str:
     """Name the functions of some lines, each once: "ticker (raft.py:20) and stand (raft.py:31)". "" for none."""
-    *most, last = [f"{line.function} ({line})" for line in distinct(lines)] or [""]
+    *most, last = [f"{line.function} ({line})" if line.function else str(line) for line in distinct(lines)] or [""]
     return f"{', '.join(most)} and {last}" if most else last

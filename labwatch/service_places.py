@@ -45,4 +45,4 @@ class ServicePlaces(Places):
         return [*self.readers("RaftStateSize")[:1], *self._receiver()]
 
     def _receiver(self) -> list[Line]:
-        return (self.readers("Command") or self.readers("CommandValid"))[:1]
+        return (self.readers("CommandValid") or self.readers("Command"))[:1]

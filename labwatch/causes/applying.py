@@ -122,8 +122,10 @@ def _describe_gap(
         )
     puts = pointers.puts(trial)
     place = f" (applyCh is used at {puts[-1]})" if puts else ""
-    if puts and len(starts := trial.places.uses(puts[-1])) > 1:
-        place += f": {' and '.join(map(str, starts[:3]))} lead there; can two threads put messages at the same time?"
+    if last and puts and len(starters := trial.places.starters(puts[-1])) > 1:
+        place += (
+            f": {starters[0]} and {starters[1]} start that function; can two threads put messages at the same time?"
+        )
     return f"{said} after index {last}{place}" if last else f"{said} first, and it must be 1{place}"
 
 
@@ -179,12 +181,22 @@ def older_snapshot_saved(trial: TrialIndex) -> Iterator[str]:
             old, new = index_of.get(saved.snapshot), index_of.get(before.snapshot)
             if old is None or new is None or old >= new or before.incarnation != saved.incarnation:
                 continue
-            is_own = any(e.index == old and 0 <= saved.time - e.time < REACTION_TIME for e in known.made_snapshots)
-            function = f"Snapshot{where(trial.source.head('Snapshot'))}" if is_own else trial.handler("install")
             yield (
                 f"server {server} replaced its saved snapshot up to index {new} by one up to index {old}, at "
-                f"{at(saved)}: does {function} ignore a snapshot that is older than the server's?"
+                f"{at(saved)}: {_ask_for_older_snapshot(trial, saved, old)}"
             )
+
+
+def _ask_for_older_snapshot(trial: TrialIndex, saved: j.Saved, index: int) -> str:
+    """Ask about the function that got the snapshot up to this index just before it was saved."""
+    question = "ignore a snapshot that is older than the server's?"
+    made = (e.time for e in trial.servers[saved.server].made_snapshots if e.index == index)
+    if any(0 <= saved.time - time < REACTION_TIME for time in made):
+        return f"does Snapshot{where(trial.source.head('Snapshot'))} {question}"
+    installs = (began for call, began in trial.received("install") if call.message.lastincludedindex == index)
+    if any(began.server == saved.server and 0 <= saved.time - began.time < REACTION_TIME for began in installs):
+        return f"does {trial.handler('install')} {question}"
+    return f"does every save keep the newest snapshot?{pointers.see(pointers.saves(trial), ' See')}"
 
 
 def log_not_trimmed(trial: TrialIndex) -> Iterator[str]:

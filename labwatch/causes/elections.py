@@ -33,7 +33,8 @@ def election_in_term_0(trial: TrialIndex) -> Iterator[str]:
         if call.term == 0 and call.sent.incarnation == 1:  # later, it may have restored a wrong term
             yield (
                 f"server {call.sent.server} asked for votes in term 0, at {at(call.sent)}: currentTerm starts at 0, "
-                f"and {pointers.election(trial)} must increment it first (Figure 2, State and Candidates)"
+                "and a candidate increments it first (Figure 2, State and Candidates)"
+                f"{pointers.see([pointers.election(trial)])}"
             )
 
 
@@ -49,8 +50,8 @@ def term_of_request_ignored(trial: TrialIndex) -> Iterator[str]:
             if (server, incarnation) == (began.server, began.incarnation) and is_later and term <= call.term:
                 yield (
                     f"server {server} refused a RequestVote of term {call.term} at {at(began)}, and asked for votes in "
-                    f"term {term} at {at(request.sent)}: does {trial.handler('vote')} first adopt a newer term"
-                    f"{pointers.see(pointers.term_adopters(trial), ' with')}?"
+                    f"term {term} at {at(request.sent)}: does {trial.handler('vote')} first adopt a newer term?"
+                    f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
                 )
 
 
@@ -197,14 +198,14 @@ def _describe_repeated_vote(trial: TrialIndex, server: int, term: int, time: flo
         return f"{said}, after it had sent RequestVote to itself: ask the other servers, and count its own vote once"
     [(voter, times)] = granted.most_common(1)
     return (
-        f"{said}, after server {voter} had granted {times} of its requests: does {pointers.election(trial)} ask each "
-        "server once? If it repeats requests, count each voter once"
+        f"{said}, after server {voter} had granted {times} of its requests: ask each server once, or count "
+        f"each voter once{pointers.see([pointers.election(trial)])}"
     )
 
 
 def _counting(trial: TrialIndex) -> str:
     """Where a candidate counts its votes."""
-    lines = [pointers.builder(trial, "vote"), *trial.places.users("votes")]
+    lines = [pointers.election(trial), *trial.places.users("votes")]
     return f"after {trial.call_site('vote')}{pointers.see(lines, ', in')}"
 
 

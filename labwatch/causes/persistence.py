@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from labwatch.causes import pointers
 from labwatch.causes.common import where
+from labwatch.code_places import describe
 from labwatch.trial_index import TrialIndex
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
@@ -57,7 +58,7 @@ def _describe(trial: TrialIndex, server: int, start: float, before: str, after: 
             f"Make{where(trial.source.head('Make'))} receives"
         )
     said += f"; it had saved before, last at {max(saves):.3f} s"
-    if reason := pointers.never_runs(trial, lines):
+    if reason := pointers.never_called(trial, lines):
         return f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}"
     if function := _last_change(trial, server, max(saves), start):
         return f"{said}: does it save after every change, also in {function}?"
@@ -71,10 +72,11 @@ def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> 
     for call, began in trial.received("append"):
         if began.server == server and call.entries and call.answer.success and saved < began.time < until:
             earlier = (c for c, b in trial.received("append") if b.server == server and b.time <= saved)
-            if not any(c.term == call.term and c.last >= call.last for c in earlier):
+            if not any(c.last >= call.last for c in earlier):
                 return trial.handler("append")
     elections = (requests[0].sent for (candidate, _, _), requests in trial.elections.items() if candidate == server)
-    return pointers.election(trial) if any(saved + MAX_START_TIME < sent.time < until for sent in elections) else ""
+    has_stood = any(saved + MAX_START_TIME < sent.time < until for sent in elections)
+    return describe([pointers.election(trial)]) if has_stood else ""
 
 
 def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labwatch import code_patterns
 from labwatch.code_places import describe, distinct
 from labwatch.source import Line
 from labwatch.trial_index import HANDLERS, TrialIndex
@@ -15,12 +14,17 @@ from labwatch.trial_index import HANDLERS, TrialIndex
 MAX_FUNCTIONS = 4  # more of them would point nowhere
 
 
-def setters(trial: TrialIndex, *variables: str) -> list[Line]:
+def leader_setters(trial: TrialIndex, *variables: str) -> list[Line]:
     """The functions with which a leader assigns some of the paper's variables, as far as this trial needs them."""
     left_out = set(HANDLERS.values())
     if not any(trial.calls_of("install")):
         left_out |= {trial.places.enclosed(line).function for line in trial.source.calls("InstallSnapshot")}
     return [line for variable in variables for line in trial.places.setters(variable) if line.function not in left_out]
+
+
+def committing(trial: TrialIndex) -> list[Line]:
+    """The functions with which a leader begins to count replicas, counts them, and commits."""
+    return [*trial.places.initialisers("nextIndex"), *leader_setters(trial, "matchIndex", "commitIndex")]
 
 
 def see(lines: Iterable[Line | None], words: str = "; see") -> str:
@@ -29,29 +33,25 @@ def see(lines: Iterable[Line | None], words: str = "; see") -> str:
     return f"{words} {describe(known)}" if 0 < len(known) <= MAX_FUNCTIONS else ""
 
 
-def builder(trial: TrialIndex, kind: str) -> Line | None:
-    """The line that creates the requests of a kind."""
-    first = next(trial.calls_of(kind), None)
-    return trial.places.builder(first.sent.request.args_type.__name__) if first else None
-
-
-def election(trial: TrialIndex) -> str:
-    """The function that begins an election, or else "the candidate"."""
-    return describe([builder(trial, "vote")]) or "the candidate"
+def election(trial: TrialIndex) -> Line | None:
+    """A line in the function that begins an election: it increments the term, or else it creates the requests."""
+    first = next(trial.calls_of("vote"), None)
+    return trial.places.incrementer("currentTerm") or (
+        trial.places.builder(first.sent.request.args_type.__name__) if first else None
+    )
 
 
 def election_timer(trial: TrialIndex) -> str:
-    """The function that decides to begin an election, or else "the thread that starts elections"."""
-    line = builder(trial, "vote")
-    callers = trial.places.uses(line) if line else []
-    return describe(callers if len(callers) == 1 else []) or "the thread that starts elections"
+    """The loop that decides to begin an election, or else "the thread that starts elections"."""
+    line = election(trial)
+    loops = filter(trial.places.has_loop, [line, *trial.places.uses(line)] if line else [])
+    return describe([next(loops, None)]) or "the thread that starts elections"
 
 
 def term_adopters(trial: TrialIndex) -> list[Line]:
-    """The functions that assign currentTerm, without the one that begins an election."""
-    candidate = builder(trial, "vote")
-    lines = trial.places.setters("currentTerm")
-    return [line for line in lines if not candidate or line.function != candidate.function]
+    """The functions that assign currentTerm, without RPC handlers and the function that begins an election."""
+    left_out = {*HANDLERS.values(), *(line.function for line in [election(trial)] if line)}
+    return [line for line in trial.places.setters("currentTerm") if line.function not in left_out]
 
 
 def saves(trial: TrialIndex) -> list[Line]:
@@ -68,9 +68,9 @@ def after_call(trial: TrialIndex, kind: str, *more: Line) -> str:
 
 
 def puts(trial: TrialIndex) -> list[Line]:
-    """The lines of the Raft that use applyCh."""
-    lines = trial.places.readers("applyCh")
-    return [line for line in lines if line.file == lines[0].file]
+    """The lines of the Raft that put messages on applyCh."""
+    channels = {line[:2] for line in trial.source.reads("applyCh")}
+    return [line for line in trial.places.readers("put") if line[:2] in channels]
 
 
 def way_to_call(trial: TrialIndex, kind: str) -> str:
@@ -95,13 +95,16 @@ def unsent(trial: TrialIndex, method: str, first: str = "") -> str:
 
 
 def never_runs(trial: TrialIndex, lines: list[Line]) -> str:
-    """A reason in the source why none of these lines runs, or ""."""
+    """A reason in the source why no thread gets to these lines, or ""."""
+    threads = [trial.places.unstarted_before(line) for line in lines]
+    unstarted = f"no line starts the Thread that {describe(threads[:1])} creates" if all(threads) else ""
+    return never_called(trial, lines) or unstarted
+
+
+def never_called(trial: TrialIndex, lines: list[Line]) -> str:
+    """The same, if the reason is an unused function."""
     unused = [trial.places.unused_before(line) for line in lines]
-    if all(unused):
-        return f"no line calls or starts {describe(unused[:1])}"
-    if thread := next(code_patterns.unstarted_threads(trial.source), None):
-        return f"no line starts the Thread that {describe([thread])} creates"
-    return ""
+    return f"no line calls or starts {describe(unused)}" if all(unused) else ""
 
 
 def hidden_errors(trial: TrialIndex) -> str:

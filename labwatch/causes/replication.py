@@ -25,6 +25,8 @@ def no_entries_sent(trial: TrialIndex) -> Iterator[str]:
     """Start accepted a command, its server remained leader, and no AppendEntries carried anything but numbers."""
     if trial.has_other_methods or ("append" in trial.own_fields and not trial.has_field("append", "entries")):
         return  # a number in another field may be a command
+    if any(wrong_first_index(trial)):
+        return  # Start has not appended it
     sent = list(trial.calls_of("append"))
     for message in (call.message.sent for call in sent):
         if message is None or any(value and not isinstance(value, (bool, int, float)) for value in message.values()):
@@ -96,7 +98,7 @@ def majority_not_committed(trial: TrialIndex) -> Iterator[str]:
         followers = [server for server, time in accepted.items() if time <= majority]
         again = sorted(leader.accepted(index, majority + REACTION_TIME).values())  # a follower may save entries later
         if len(again) >= trial.n // 2 and leader.last > again[trial.n // 2 - 1] + REACTION_TIME:
-            counting = pointers.setters(trial, "matchIndex", "commitIndex")
+            counting = pointers.committing(trial)
             question = f"see {pointers.after_call(trial, 'append', *counting)}"
             if len(accepted) == trial.n // 2 and leader.commit:
                 question = f"does the leader count its own copy?{pointers.see(counting, ' See')}"
@@ -288,7 +290,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
                     f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
                     f"{last[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
                     f"go back (the end of section 5.3); see {trial.handler('append')}"
-                    f"{pointers.see(pointers.setters(trial, 'nextIndex'), ', and how nextIndex changes in')}"
+                    f"{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ', and how nextIndex changes in')}"
                 )
                 break
 
@@ -371,7 +373,7 @@ def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {first.server} sent server {first.to} entries that it had accepted long before, {len(again)} "
                 f"times from {at(first)} on: are nextIndex and matchIndex updated after {trial.call_site('append')}?"
-                f"{pointers.see(pointers.setters(trial, 'nextIndex'), ' See')}"
+                f"{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ' See')}"
             )
 
 

@@ -41,8 +41,7 @@ def _place(trial: TrialIndex, broken: Broken) -> str:
         case "installs an old snapshot":
             return f"; see {trial.handler('install')}, and whether {trial.handler('append')} can lower commitIndex"
         case "commits too early":
-            counting = pointers.setters(trial, "commitIndex", "matchIndex")
-            return f"; see {pointers.after_call(trial, 'append', *counting)}"
+            return f"; see {pointers.after_call(trial, 'append', *pointers.committing(trial))}"
         case "leads an old term" if call := _answered_by(trial, broken.events[0]):
             return f"; see {pointers.after_call(trial, call.kind)}"
     return ""
@@ -64,15 +63,16 @@ def _place_of_reply(trial: TrialIndex, broken: Broken, call: Call) -> str:
     restarts = [time for time in server.starts[1:] if since < time < answered_at(call)]
     requests = (c.sent for c in trial.calls_of("vote") if c.sent.server == call.sent.to)
     was_candidate = any(request.number == broken.events[0] for request in requests)
+    election = [pointers.election(trial)] if was_candidate else []
     if restarts and call.kind == "vote":
         lost = {"vote for an older log": "log", "older term": "term"}.get(broken.rule, "vote")
         place += f"; server {call.sent.to} was restarted at {restarts[-1]:.3f} s: did it save and read its {lost}?"
         if lost == "term":
             return place + pointers.see(pointers.term_adopters(trial), " See also")
-        return place + (f" See also {pointers.election(trial)}" if was_candidate else "")
+        return place + pointers.see(election, " See also")
     if broken.rule == "vote for an older log":
         return f"{place}: does it compare the logs, and does {trial.handler('append')} store what it acknowledges?"
-    return place + (f"; does {pointers.election(trial)} set votedFor?" if was_candidate else "")
+    return place + pointers.see(election, "; also see whether votedFor is set in")
 
 
 def _is_explained(trial: TrialIndex, rule: str) -> bool:

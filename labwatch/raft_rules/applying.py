@@ -75,8 +75,8 @@ class Applying:
             snapshot.due_since = e.time
         elif e.time > snapshot.due_since + MAX_APPLY_TIME and self._cluster.virtual and self._logs.trusts_indices:
             text = (
-                f"server {e.server} saved its leader's snapshot up to index {snapshot.index} at "
-                f"{time_of(snapshot.saved)}, and had not put it on applyCh by {time_of(e)}; InstallSnapshot must wake "
+                f"server {e.server} received a snapshot up to index {snapshot.index}, and put nothing on applyCh from "
+                f"{snapshot.due_since:.3f} s to {time_of(e)}, while it accepted heartbeats; InstallSnapshot must wake "
                 "the thread that applies, and the service must keep reading (Figure 13, rule 8)"
             )
             self._findings.warn("snapshot not applied", text)

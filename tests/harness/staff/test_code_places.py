@@ -62,8 +62,14 @@ def test_call_in_an_unused_helper_is_not_the_one_to_look_at(tmp_path: Path) -> N
 
 @pytest.mark.parametrize(
     ("start", "unused"),
-    [("", "ticker"), ("        getattr(self, 'ticker')()\n", None), ("        pass\n    JOBS = [ticker]\n", None)],
-    ids=["forgotten", "by its name", "in a table"],
+    [
+        ("", "ticker"),
+        ("        getattr(self, 'ticker')()\n", None),
+        ("        getattr(self, f'{self.role}er')()\n", None),
+        ("        pass\n    JOBS = [ticker]\n", None),
+        ("    def run(self):\n        self.stand()\n", None),
+    ],
+    ids=["forgotten", "by its name", "by a computed name", "in a table", "a Thread gets there in another way"],
 )
 def test_function_is_unused_only_if_nothing_can_call_it(tmp_path: Path, start: str, unused: str | None) -> None:
     source = source_of(tmp_path, RAFT.replace(START, start))
@@ -75,7 +81,8 @@ def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
     places = Places(source_of(tmp_path, RAFT))
     assert names(places.setters("currentTerm")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
     assert names(places.reply_readers(places.calls("RequestVote")[0])) == ["follow"]
-    assert places.builder("RequestVoteArgs").function == "stand"
+    assert places.builder("RequestVoteArgs").function == places.incrementer("currentTerm").function == "stand"
+    assert names(places.starters(places.uses(places.incrementer("currentTerm"))[0])) == ["__init__"]
     assert places.setters("commitIndex") == []
 
 
@@ -85,6 +92,18 @@ def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
 )
 def test_thread_that_is_never_started(tmp_path: Path, text: str, count: int) -> None:
     assert len(list(unstarted_threads(source_of(tmp_path, text)))) == count
+
+
+@pytest.mark.parametrize(("target", "is_blamed"), [("ticker", True), ("follow", False)])
+def test_unstarted_thread_is_blamed_only_if_it_leads_to_the_line(tmp_path: Path, target: str, is_blamed: bool) -> None:
+    source = source_of(tmp_path, RAFT.replace(START, f"        Thread(target=self.{target})\n        other.start()\n"))
+    assert (Places(source).unstarted_before(source.calls("RequestVote")[1]) is not None) == is_blamed
+
+
+def test_function_that_restores_the_term_is_no_setter() -> None:
+    places = Places(Source([REPOSITORY / "tests/harness/staff/styles/without_kill.py"]))
+    assert "isCurrent" in names(places.setters("currentTerm"))
+    assert "readPersist" not in names(places.setters("currentTerm"))
 
 
 def test_clerk_and_server_may_have_methods_of_the_same_name() -> None:
