@@ -1,14 +1,14 @@
-"""The functions of a key/value service that have a certain job, found as labwatch.code_places finds those of a Raft."""
+"""The functions of a key/value service that have a certain job, found by the names in its source."""
 
 from __future__ import annotations
 
 import ast
 
-from labwatch.code_places import Places
+from labwatch.call_graph import CallGraph
 from labwatch.source import Line, Source
 
 
-class ServicePlaces(Places):
+class ServicePlaces(CallGraph):
     ENTRY = "StartKVServer"
 
     def __init__(self, source: Source) -> None:
