@@ -91,11 +91,13 @@ class CallGraph:
         return next((thread for use in only_uses for thread in threads if thread[:2] == use), None)
 
     def _may_run_unmentioned(self, name: str) -> bool:
-        """Whether the lab, Python or `getattr` may call a function that no line mentions. A module's body is ""."""
+        """Whether the lab, the network or Python may call a function that no line mentions. A module's body is ""."""
         if name not in self._heads or name[0].isupper() or name == "run" or name.endswith("__"):
             return True
         is_decorated = any(function.decorator_list for function, _ in self._source.functions(name))
-        return is_decorated or any(self._source.calls(name))
+        texts = (node.value for node, _ in self._source.nodes if isinstance(node, ast.Constant))
+        is_handler = any(isinstance(text, str) and plainly(text).endswith(plainly(f".{name}")) for text in texts)
+        return is_decorated or is_handler
 
     def _ways_to(self, line: Line) -> dict[str, list[Line]]:
         """By function: the shortest way from there to a line."""
@@ -124,6 +126,8 @@ def _mentioned(node: ast.AST) -> str:
         case ast.Name(id=name, ctx=ast.Load()) | ast.Attribute(attr=name, ctx=ast.Load()):
             return name
         case ast.alias(name=name, asname=str()):
+            return name
+        case ast.Call(func=ast.Name(id="getattr"), args=[_, ast.Constant(value=str(name)), *_]):
             return name
     return ""
 

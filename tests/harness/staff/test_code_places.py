@@ -63,7 +63,7 @@ def test_call_in_an_unused_helper_is_not_the_one_to_look_at(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("start", "unused"),
     [
-        ("", "ticker"),
+        ("        self.name = 'ticker'\n", "ticker"),
         ("        getattr(self, 'ticker')()\n", None),
         ("        getattr(self, f'{self.role}er')()\n", None),
         ("        pass\n    JOBS = [ticker]\n", None),
