@@ -14,7 +14,7 @@ from kvraft.clerk_calls import ClerkCall
 from kvraft.operation import Operation
 from labwatch import code_patterns
 from labwatch.causes.common import at, describe_fields, named, where
-from labwatch.causes.pointers import see
+from labwatch.causes.pointers import see, way_to_call
 from labwatch.code_places import describe
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import Line
@@ -221,7 +221,7 @@ def _slow_step_sentences(service: ServiceIndex) -> Sequence[str]:
         "a clerk usually needs {} until it asks the leader: does it begin with the server that answered last, at once?",
         "",  # until Start returns
         f"the leader usually sends an entry only {{}} after {start} has returned: Start waits for the next heartbeat. "
-        "Send entries at once",
+        f"Send entries at once; see {way_to_call(service.trial, 'append')}",
         "",  # until a majority has the entry
         "the leader's Raft usually puts an entry on applyCh only {} after a majority has it: commit when the reply "
         "arrives, and wake the thread that applies, instead of polling",
