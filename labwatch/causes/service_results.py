@@ -11,7 +11,7 @@ from kvraft.contradictions import Contradiction, first_contradiction
 from kvraft.operation import Operation
 from labwatch.causes.common import at, describe_fields
 from labwatch.causes.pointers import see
-from labwatch.causes.request_numbers import looks_repeated
+from labwatch.causes.request_numbers import ask_about_number_0, looks_repeated
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import Line
 from raft.differences import short_repr
@@ -181,17 +181,18 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
     yield from looks_repeated(service, write)
     if answer and started:
         when = _instead_of_waiting(service, started[-1], answer.ended)
-        places = service.handler(write)
-        if next(call.operation for call in service.evidence.calls if call.clerk == answer.clerk) is write:
-            when += " Or does the server take a clerk's first number for an executed one?"
-            places += service.clerk(write)
-        yield f"{said}: server {answer.server} answered {when}{see(places, ' See')}"
+        cause = f"{said}: server {answer.server} answered {when}{see(service.handler(write), ' See')}"
+        yield _followed_by(cause, ask_about_number_0(service, write))
     if answer:
         yield (
             f"{said}: server {answer.server} answered without passing it to Start. Does the server confirm only what "
             "it has executed, and does the clerk retry until then?"
             f"{see([*service.handler(write), *service.clerk(write)], ' See')}"
         )
+
+
+def _followed_by(cause: str, sentence: str) -> str:
+    return f"{cause}.{sentence}" if sentence and not cause.endswith("?") else cause + sentence
 
 
 def _lost_write(service: ServiceIndex, contradiction: Contradiction) -> Operation | None:
@@ -247,7 +248,9 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
     if status == max(confirmations[-100:], key=confirmations.count, default=None):
         return  # the usual confirmation
     if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
-        yield f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}: {question}"
+        cause = f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}: {question}"
+        unusual = f" Does the server fill in its reply?{see(service.handler(operation), ' See')}"
+        yield _followed_by(cause, "" if status else unusual)
 
 
 def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
@@ -340,13 +343,13 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
             f"not: does every server execute all that comes out of applyCh?{see(service.places.applying(), ' See')}"
         )
     skip = f"did server {server} skip it, for example as a repeated operation"
-    executing = service.places.applying()
+    executing, number_0 = service.places.applying(), ask_about_number_0(service, write)
     if write.kind == "Put" and contradiction.kind == "replaced":
         yield f"{said}: {skip}, or does a Put keep the old value?{see(executing, ' See')}"
     if not contradiction.get.value:
         way = see([*executing, *service.handler(contradiction.get)[:1], *service.clerk(contradiction.get)], " See")
-        yield f"{said}: {skip}, or does the result of the Get not reach its clerk?{way}"
-    yield f"{said}: {skip}, or undo it with a later one?{see(executing, ' See')}"
+        yield _followed_by(f"{said}: {skip}, or does the result of the Get not reach its clerk?{way}", number_0)
+    yield _followed_by(f"{said}: {skip}, or undo it with a later one?{see(executing, ' See')}", number_0)
 
 
 def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:

@@ -204,7 +204,7 @@ EXPLAINED = [
     ("raft", "Start | self.persist()", "delete", "TestPersist32C", "save after every change, also in Start"),
     ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "in the Raft"),
     ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),
-    ("kvraft", "client.PutAppend | self.number", "delete", "TestOnePartition3A", "a clerk's first number"),
+    ("kvraft", "client.PutAppend | self.number", "delete", "TestOnePartition3A", "take the number 0"),
     ("kvraft", "server.execute | self.data[op.Key] = op.Value", "delete", "TestOnePartition3A", "skip it"),
 ]
 
