@@ -10,8 +10,9 @@ from __future__ import annotations
 import contextlib
 import sys
 import time
+import traceback
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -24,30 +25,34 @@ from labrun.hunt.search import Found, Hunt
 from labrun.item_runner import ItemRunner
 from labrun.lab_tests import RUNNER, is_lab_3_wanted
 from labrun.options import Amount
-from labrun.record import NodeId, Record
+from labrun.record import NodeId, Record, cause_of
 from labrun.repeat_command import repeat_command
+from labrun.sanitize import shown
 from labrun.settings import ALL_PARTS, PARTS, SERVICE_PARTS, get_settings
 from labrun.solution import SolutionError
 from labrun.trials_table import counted
 from labrun.virtual_time import no_output
 from labsim import Unsupported
+from raft.threads import Place
 
 __tracebackhide__ = True
 
 SECONDS_BETWEEN_LINES = 0.5  # of progress
+MAX_STACK = 5  # lines
 
 
 class HuntFailure(Exception):
-    """A hunt has found a failure. Its cause is that of the failure."""
+    """A hunt has found a failure, and has its cause. `stack` has the solution's lines that raised, innermost first."""
 
-    def __init__(self, found: Found) -> None:
+    def __init__(self, found: Found, stack: Sequence[str] = ()) -> None:
         where = "in the scenario that failed in the last hunt"
         if found.number:
             where = (
                 f"in scenario {found.number}, after {found.cpu:.1f} s of processor time; "
                 f"shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
             )
-        super().__init__(f"{found.outcome.message}\n\n{where}")
+        raised = "".join(f"\n  {line}" for line in stack)
+        super().__init__(f"{found.outcome.message}{raised}\n\n{where}")
         assert found.outcome.kind is not None
         self.cause = found.outcome.kind[0]
 
@@ -91,6 +96,7 @@ class HuntRunner(ItemRunner):
         service = s.service if node.part in SERVICE_PARTS else None
         self._target = Target(s.solution, node.part, s.schedule, s.race_share, service)
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
+        self._error: Exception | None = None  # of `execution`
         self._progress_time = 0.0  # when progress was last shown
         self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed)
 
@@ -113,7 +119,7 @@ class HuntRunner(ItemRunner):
         if found:
             self._save(found)
             self._repeat_with_journal(found.outcome)
-            raise HuntFailure(found)
+            raise HuntFailure(found, self._stack_of_error())
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
 
@@ -121,8 +127,24 @@ class HuntRunner(ItemRunner):
         self.execution = self._target.trial(
             outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
         )
-        with no_output(), contextlib.suppress(Exception):
-            self.execution.run_and_check(repeatable=False)
+        try:
+            with no_output():
+                self.execution.run_and_check(repeatable=False)
+        except Exception as e:
+            self._error = e
+
+    def _stack_of_error(self) -> list[str]:
+        """Describe the solution's lines in the traceback of an exception that has ended the scenario or a thread."""
+        error: BaseException | None = self._error
+        if error is not None and cause_of(error) == "died" and error.__cause__ is not None:
+            error = error.__cause__
+        owners = [solution for solution in (self._target.solution, self._target.service) if solution]
+        frames = reversed(list(traceback.walk_tb(error.__traceback__))) if error is not None else ()
+        places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
+        return [shown(str(place)) for place in places if any(s.owns(place.file) for s in owners)][:MAX_STACK]
+
+    def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
+        return super().likely_causes(error if self._error is None else self._error)
 
     def _show_warnings(self, shrunk: Outcome) -> None:
         """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""

@@ -130,6 +130,14 @@ def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     run_pytest(lab, *command, "broken.py").stdout.fnmatch_lines(["*the last hunt fails again"])
 
 
+@pytest.mark.parametrize("method", ["GetState", "startElection"], ids=["in the scenario", "in a thread"])
+def test_hunt_shows_where_the_solution_raised(lab: Lab, method: str) -> None:
+    lab.variant(f"    def {method}(self):\n        self.look_up()\n    def look_up(self):\n        [][0]\n")
+    result, record = run_hunt(lab, "-m", "2A", "--hunt", "5x", "--raft", "raft.py", "--seed", 1)
+    assert record["message"].endswith("IndexError: list index out of range")
+    result.stdout.re_match_lines([r"  in look_up, .*raft\.py:12$", rf"  in {method}, .*raft\.py:10$"], consecutive=True)
+
+
 def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     result = run_pytest(lab, "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out")
     result.assert_outcomes(passed=2)
