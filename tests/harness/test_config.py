@@ -54,8 +54,11 @@ class Raft:
     def Hello(self, args: Ping, reply: Ping) -> None:
         reply.X = self.me
 
-    def apply(self, index: int, command: Any) -> None:
+    def apply(self, index: int, command: Any, *, wait: bool = True) -> None:
+        """With `wait`, return when the service has handled the command, and so receives an empty message."""
         self.applyCh.put(ApplyMsg(CommandValid=True, Command=command, CommandIndex=index))
+        if wait:
+            self.applyCh.put(ApplyMsg())
 
 
 @dataclass
@@ -682,7 +685,7 @@ def test_log_of_a_failure_shows_the_line_at_which_snapshot_waits(cluster: Cluste
     rf, called, let_go = cluster.raft(0), threading.Event(), threading.Event()
     rf.Snapshot = lambda index, snapshot: (called.set(), let_go.wait())
     for index in range(1, 10):
-        rf.apply(index, index)
+        rf.apply(index, index, wait=False)
     called.wait()
     threading.Timer(0.1, let_go.set).start()
     with raises("no reason"), cfg:
