@@ -121,9 +121,9 @@ def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], s
     with subject.copy({mutant.file: mutant.change.source}) as copy:
         findings = in_fork(run(copy))
     best = min(findings, key=lambda finding: STEPS.index(finding.step), default=Finding("none"))
-    return (
-        Finding("none", tests[len(findings)], OUT_OF_TIME) if best.step == "none" and tests[len(findings) :] else best
-    )
+    if best.step == "none" and len(findings) < len(tests):
+        return Finding("none", tests[len(findings)], OUT_OF_TIME)
+    return best
 
 
 def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
