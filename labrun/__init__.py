@@ -18,16 +18,37 @@ LAB = [HOME / package for package in ("labgob", "labrpc", "raft", "kvraft")]
 """The folders of the packages that a lab test uses."""
 
 HARNESS = (
-    "labgob", "labgob.annotations", "labrpc", "raft.api", "raft.check_events", "raft.command_summary", "raft.config",
-    "raft.delays", "raft.differences", "raft.leaks", "raft.locks_in_source", "raft.observer", "raft.persister",
-    "raft.services", "raft.thread_report", "raft.threads", "raft.without_kill",
-)  # fmt: skip
+    "labgob",
+    "labgob.annotations",
+    "labrpc",
+    "raft.api",
+    "raft._harness.check_events",
+    "raft._harness.command_summary",
+    "raft.config",
+    "raft._harness.delays",
+    "raft._harness.differences",
+    "raft._harness.leaks",
+    "raft._harness.locks_in_source",
+    "raft._harness.observer",
+    "raft.persister",
+    "raft._harness.services",
+    "raft._harness.thread_report",
+    "raft._harness.threads",
+    "raft._harness.without_kill",
+)
 """The modules that a solution must not change."""
 
 SERVICE_HARNESS = (
-    "kvraft.api", "kvraft.clerk_calls", "kvraft.config", "kvraft.contradictions", "kvraft.history",
-    "kvraft.linearizability", "kvraft.observed_raft", "kvraft.operation", "kvraft.workload",
-)  # fmt: skip
+    "kvraft.api",
+    "kvraft._harness.clerk_calls",
+    "kvraft.config",
+    "kvraft._harness.contradictions",
+    "kvraft._harness.history",
+    "kvraft._harness.linearizability",
+    "kvraft._harness.observed_raft",
+    "kvraft._harness.operation",
+    "kvraft.workload",
+)
 """The same for lab 3."""
 
 TESTS = HOME / "tests" if (HOME / "tests" / "test_2a.py").exists() else HOME / "labrun" / "lab"

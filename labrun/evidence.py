@@ -14,7 +14,7 @@ from labrun.sanitize import shown
 from labrun.service import files_of_service
 from labwatch import Broken
 from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
-from raft.threads import describe_exception, is_of_program
+from raft._harness.threads import describe_exception, is_of_program
 
 if TYPE_CHECKING:
     from labrun.solution import Solution

@@ -25,16 +25,16 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+import raft._harness.services
+import raft._harness.without_kill
 import raft.config
-import raft.services
-import raft.without_kill
 from labrun.solution import Solution
 from labsim.hang_detector import Patience
 from labsim.spin_watchdog import in_debugger
 from labsim.thread_dump import is_library
+from raft._harness.thread_report import describe_hang
+from raft._harness.threads import Stacks
 from raft.config import LabFailure, Trial
-from raft.thread_report import describe_hang
-from raft.threads import Stacks
 
 __tracebackhide__ = True
 
@@ -46,7 +46,10 @@ SIGNAL: Any = getattr(signal, "SIGURG", None) if hasattr(signal, "pthread_kill")
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
-    callers = (*(str(module.__file__) for module in (raft.config, raft.services, raft.without_kill)), str(test))
+    callers = (
+        *(str(module.__file__) for module in (raft.config, raft._harness.services, raft._harness.without_kill)),
+        str(test),
+    )
     owns = lru_cache(maxsize=1024)(solution.owns)
 
     def is_call(frame: FrameType) -> bool:

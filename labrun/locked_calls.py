@@ -14,7 +14,7 @@ from typing import Any
 
 from labrpc import Request
 from labwatch.source import CallSite, Line
-from raft.threads import Place, held_at
+from raft._harness.threads import Place, held_at
 
 
 class LockedCalls:

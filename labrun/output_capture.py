@@ -4,7 +4,7 @@
         ...                                       # each line also goes to journal.printed
         show = capture.reinstall_after(show)      # for functions that replace sys.stdout, as pytest does
 
-A line belongs to the server in whose method it was printed (raft.threads.server_at).
+A line belongs to the server in whose method it was printed (raft._harness.threads.server_at).
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from labrun.sanitize import MAX_TEXT, shown
+from raft._harness.threads import server_at
 from raft.config import Observer
-from raft.threads import server_at
 
 
 class OutputCapture:

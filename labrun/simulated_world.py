@@ -17,7 +17,7 @@ from labsim import SimulationError, World
 from labsim.attributes import attribute
 from labsim.scheduler import Schedule, WakeUpLatency
 from labsim.thread_dump import ThreadState
-from raft.threads import Stacks
+from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 

@@ -37,7 +37,10 @@ __tracebackhide__ = True
 NAME, SERVICE = "solution", "service"  # the names of modules that are loaded from a file
 FILE_NAMES = (NAME, SERVICE)
 SHIPPED = HOME / "raft" / "raft.py"
-HARNESS_FILES = {HOME / f"{name.replace('.', '/')}.py" for name in ("raft.__init__", *HARNESS, *SERVICE_HARNESS)}
+HARNESS_FILES = {
+    HOME / f"{name.replace('.', '/')}.py"
+    for name in ("raft.__init__", "raft._harness.__init__", *HARNESS, *SERVICE_HARNESS)
+}
 HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade") if name != "raft")]
 PACKAGE_FOLDERS = {"site-packages", "dist-packages"}
 IMPORTERS = (f"{HOME / 'labrun'}{os.sep}", f"{HOME / 'labsim'}{os.sep}", "<")  # their frames say nothing to a student

@@ -32,7 +32,7 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-LAB_MODULES = ("api", "config", "leaks", "persister", "raft", "skeleton", "threads")
+LAB_MODULES = ("_harness", "api", "config", "persister", "raft", "skeleton")
 """Modules of the lab's package `raft`. A solution's file of the same name is found by relative imports only."""
 
 
@@ -47,7 +47,7 @@ class _RaftAliases(MetaPathFinder, Loader):
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         package, _, rest = name.partition(".")
-        if package != "raft" or not rest or rest in LAB_MODULES:
+        if package != "raft" or not rest or rest.partition(".")[0] in LAB_MODULES:
             return None
         own_name = f"{self._solution}.{rest}"
         parent = importlib.import_module(own_name.rpartition(".")[0]) if "." in rest else sys.modules[self._solution]

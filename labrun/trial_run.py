@@ -37,7 +37,7 @@ class TrialRun:
     calls: LockedCalls | None = field(default=None, init=False)  # exists together with the journal
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     races: Sequence[Race] = field(default=(), init=False)
-    self_deadlocks: Sequence[Any] = field(default=(), init=False)  # of raft.threads or labsim.errors
+    self_deadlocks: Sequence[Any] = field(default=(), init=False)  # of raft._harness.threads or labsim.errors
     busy_loop: BusyLoop | None = field(default=None, init=False)
     standstills: Sequence[tuple[float, float]] = field(default=(), init=False)  # see labrun.standstills
 

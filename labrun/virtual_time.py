@@ -50,9 +50,9 @@ from labsim.scheduler import MAIN_THREAD, Schedule
 from labsim.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
 from labwatch import RING, Journal
+from raft._harness.thread_report import describe_hang, describe_thread, list_threads
+from raft._harness.threads import ThreadFacts
 from raft.config import TIME_LIMIT, Config, LabFailure
-from raft.thread_report import describe_hang, describe_thread, list_threads
-from raft.threads import ThreadFacts
 
 __tracebackhide__ = True
 

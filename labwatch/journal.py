@@ -14,7 +14,7 @@ are read, and numbers events and calls listeners with many at once.
      "broken": rules of the paper, [{"rule", "message", "t", "events": the numbers of two contradictory events}, ...],
      "races": [{"summary", "owner": for example "server 0", "t", "report"}, ...],
      "interrupted": true if Ctrl-C has ended the trial,
-     "history": in lab 3, the operations on one key (kvraft.history.describe)
+     "history": in lab 3, the operations on one key (kvraft._harness.history.describe)
 
 Each other line is an event. `n` counts from 1, `t` is the time in seconds since the trial began, and `kind` is one of
 these:
@@ -74,10 +74,10 @@ import msgspec
 import labgob
 from labrpc import Loss, Request
 from labwatch.message_fields import shown_length, unsent
+from raft._harness.command_summary import Unread as Unread
+from raft._harness.command_summary import summarize
+from raft._harness.observer import CheckStep
 from raft.api import ApplyMsg
-from raft.command_summary import Unread as Unread
-from raft.command_summary import summarize
-from raft.observer import CheckStep
 
 SCHEMA = 1
 

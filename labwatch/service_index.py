@@ -27,8 +27,8 @@ from labwatch.source import Line
 from labwatch.trial_index import ServiceEvidence, TrialIndex
 
 if TYPE_CHECKING:
-    from kvraft.clerk_calls import ClerkCall
-    from kvraft.operation import Operation
+    from kvraft._harness.clerk_calls import ClerkCall
+    from kvraft._harness.operation import Operation
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
 

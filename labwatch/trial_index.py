@@ -23,9 +23,9 @@ from labwatch.raft_rules import Broken
 from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
-    from kvraft.clerk_calls import ClerkCall
-    from kvraft.operation import Operation
-    from raft.threads import ThreadFacts
+    from kvraft._harness.clerk_calls import ClerkCall
+    from kvraft._harness.operation import Operation
+    from raft._harness.threads import ThreadFacts
 
 NO_MESSAGE = Message()
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}

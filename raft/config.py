@@ -27,7 +27,7 @@ Other calls of the solution that never return, such as GetState, are noticed by 
 Clean-up kills all Rafts, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a
 LeakWarning for each line that they execute, and ends them. Threads that cannot be ended remain in `Trial.leaked`.
-A Raft without Kill gets no warning, because the harness ends its threads (raft.without_kill).
+A Raft without Kill gets no warning, because the harness ends its threads (raft._harness.without_kill).
 
 All random choices of the harness come from `random.Random(f"{seed}:network")` and `random.Random(f"{seed}:config")`.
 Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name contains ms.
@@ -47,20 +47,20 @@ from dataclasses import dataclass
 from typing import Any, NoReturn, Self, cast
 
 import labrpc
+from raft._harness.check_events import Check, Checks
+from raft._harness.delays import Delays
+from raft._harness.differences import describe_command, describe_commands, short_repr
+from raft._harness.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
+from raft._harness.leaks import LeakWarning as LeakWarning
+from raft._harness.observer import NoObserver
+from raft._harness.observer import Observer as Observer
+from raft._harness.services import Services, equal
+from raft._harness.thread_report import describe_hang, describe_thread, list_threads
+from raft._harness.threads import SelfDeadlock, Stacks, ThreadFacts, describe_exception, innermost_line, server_at
+from raft._harness.without_kill import RaftWithoutKill, has_kill
 from raft.api import ApplyCh, MakeRaft, Raft
 from raft.api import ApplyMsg as ApplyMsg  # for tests that import it from here
-from raft.check_events import Check, Checks
-from raft.delays import Delays
-from raft.differences import describe_command, describe_commands, short_repr
-from raft.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
-from raft.leaks import LeakWarning as LeakWarning
-from raft.observer import NoObserver
-from raft.observer import Observer as Observer
 from raft.persister import Persister
-from raft.services import Services, equal
-from raft.thread_report import describe_hang, describe_thread, list_threads
-from raft.threads import SelfDeadlock, Stacks, ThreadFacts, describe_exception, innermost_line, server_at
-from raft.without_kill import RaftWithoutKill, has_kill
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -76,7 +76,7 @@ LONG_PAUSE = 0.5  # s from which the observer learns of a pause of the test
 KILL_PATIENCE = 10.0  # s after which a Kill that has not returned fails the test
 LEAK_PATIENCE = 1.0  # s without the end of any thread, after which the remaining threads count as leaks
 LEAK_LIMIT = 5.0  # s after which they count as leaks in any case: a Raft that ignores Kill may start new threads
-_CALLERS = {"raft.config", "raft.services", "kvraft.config"}  # modules that call the solution's methods
+_CALLERS = {"raft.config", "raft._harness.services", "kvraft.config"}  # modules that call the solution's methods
 
 
 class LabFailure(AssertionError):

@@ -33,7 +33,7 @@ from labrun.solution import SolutionError
 from labrun.trials_table import counted
 from labrun.virtual_time import no_output
 from labsim import Unsupported
-from raft.threads import Place
+from raft._harness.threads import Place
 
 __tracebackhide__ = True
 

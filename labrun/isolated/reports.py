@@ -13,8 +13,8 @@ from labrun.busy_loops import BusyLoop
 from labrun.isolated import wire_protocol as wire
 from labsim.race_report import Race
 from labwatch.source import CallSite, Line
+from raft._harness.observer import NoObserver
 from raft.config import LabFailure, LeakWarning, Trial
-from raft.observer import NoObserver
 
 MAX_RACES = 1000  # of a trial
 

@@ -27,7 +27,7 @@ from labrun.isolated import fork_server
 from labrun.isolated import wire_protocol as wire
 from labrun.isolated.solution_server import SolutionServer
 from labrun.sanitize import MAX_TEXT, shown
-from raft.threads import Stacks
+from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 

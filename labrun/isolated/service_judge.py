@@ -18,8 +18,8 @@ from labrun.isolated import wire_protocol as wire
 from labrun.isolated.judge import Judge
 from labrun.isolated.server_proxy import Part, Server
 from labrun.sanitize import shown
+from raft._harness.command_summary import Unread
 from raft.api import ApplyMsg
-from raft.command_summary import Unread
 from raft.config import LabFailure
 
 __tracebackhide__ = True
@@ -80,6 +80,6 @@ class ServiceJudge(Judge):
 
 
 def _command(summary: wire.Summary) -> Any:
-    """Return a command as raft.command_summary has summarised it in a server process. Raises FrameError."""
+    """Return a command as raft._harness.command_summary has summarised it in a server process. Raises FrameError."""
     value = wire.unbox_command(summary.value)
     return value if summary.fields is None else Unread(shown(str(value)), summary.fields)

@@ -39,11 +39,18 @@ from labsim import SimulationError, World
 from labsim.scheduler import Scheduler
 from labsim.simulated_thread import SimThread
 from labsim.thread_dump import thread_states
-from raft.threads import Stacks
+from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 
-MODULES = ("labgob", "labrpc", "raft.api", "raft.leaks", "raft.persister", "raft.threads")  # that a server uses
+MODULES = (
+    "labgob",
+    "labrpc",
+    "raft.api",
+    "raft._harness.leaks",
+    "raft.persister",
+    "raft._harness.threads",
+)  # that a server uses
 
 # Limits for compiling a solution before its servers start, because the judge waits: processor time, s; size of a file
 MAX_COMPILING, MAX_FILE = 2.0, 1_000_000

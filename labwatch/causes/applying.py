@@ -12,7 +12,7 @@ from labwatch.causes import pointers
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
 from labwatch.source import Line
 from labwatch.trial_index import Call, Server, TrialIndex
-from raft.differences import short_repr
+from raft._harness.differences import short_repr
 
 
 def nothing_applied(trial: TrialIndex) -> Iterator[str]:

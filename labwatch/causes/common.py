@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from labwatch import journal as j
 from labwatch.trial_index import Call
-from raft.differences import short_repr
+from raft._harness.differences import short_repr
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election

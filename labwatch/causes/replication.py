@@ -15,7 +15,7 @@ from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at
 from labwatch.causes.interface import wrong_first_index
 from labwatch.causes.leaders import obeyed_older_leader
 from labwatch.trial_index import Call, TrialIndex
-from raft.differences import short_repr
+from raft._harness.differences import short_repr
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
 SMALL_STEP = 10  # entries

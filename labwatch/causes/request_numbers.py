@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from kvraft.operation import Operation
+from kvraft._harness.operation import Operation
 from labwatch.causes.common import describe_fields
 from labwatch.causes.pointers import see
 from labwatch.service_index import ServiceIndex, fields_of

@@ -10,8 +10,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from kvraft.clerk_calls import ClerkCall
-from kvraft.operation import Operation
+from kvraft._harness.clerk_calls import ClerkCall
+from kvraft._harness.operation import Operation
 from labwatch import code_patterns
 from labwatch.causes.common import at, describe_fields, named, where
 from labwatch.causes.pointers import see, way_to_call
@@ -19,7 +19,7 @@ from labwatch.code_places import describe
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import Line
 from labwatch.trial_index import TrialIndex
-from raft.threads import ThreadFacts
+from raft._harness.threads import ThreadFacts
 
 HANG_FAILURES = ("has not returned", "did not complete", "took longer than")
 TOO_SLOW = "Operations completed too slowly"

@@ -6,15 +6,15 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
-from kvraft.clerk_calls import MAX_CLERK_CALLS
-from kvraft.contradictions import Contradiction, first_contradiction
-from kvraft.operation import Operation
+from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
+from kvraft._harness.contradictions import Contradiction, first_contradiction
+from kvraft._harness.operation import Operation
 from labwatch.causes.common import at, describe_fields
 from labwatch.causes.pointers import see
 from labwatch.causes.request_numbers import ask_about_number_0, looks_repeated
 from labwatch.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import Line
-from raft.differences import short_repr
+from raft._harness.differences import short_repr
 
 
 def answered_in_minority(service: ServiceIndex) -> Iterator[str]:

@@ -51,7 +51,7 @@ class RaceFound(msgspec.Struct):
 
 
 class History(msgspec.Struct):
-    """The operations of clients on one key in lab 3, from the header (kvraft.history.describe)."""
+    """The operations of clients on one key in lab 3, from the header (kvraft._harness.history.describe)."""
 
     key: str
     verdict: Literal["ok", "illegal", "unknown"]

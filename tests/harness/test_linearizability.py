@@ -1,4 +1,4 @@
-"""Tests of kvraft.linearizability and kvraft.history, compared with all orders of small histories."""
+"""Tests of kvraft._harness.linearizability and kvraft._harness.history, compared with all orders of small histories."""
 
 from __future__ import annotations
 
@@ -9,8 +9,16 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvraft.history import SHORT_SEARCH, Operation, _Store, describe, find_contradiction, first_contradiction, judge
-from kvraft.linearizability import STEPS_WITHOUT_PAUSE, check
+from kvraft._harness.history import (
+    SHORT_SEARCH,
+    Operation,
+    _Store,
+    describe,
+    find_contradiction,
+    first_contradiction,
+    judge,
+)
+from kvraft._harness.linearizability import STEPS_WITHOUT_PAUSE, check
 
 
 def put(value, called, returned, client=0, key="k"):

@@ -1,9 +1,9 @@
-"""Tests of raft.differences and labwatch.step_log, which let a failure fit on a screen."""
+"""Tests of raft._harness.differences and labwatch.step_log, which let a failure fit on a screen."""
 
 from __future__ import annotations
 
 from labwatch.step_log import MAX_STEPS, shorten_log
-from raft.differences import around_difference, around_index, describe_commands
+from raft._harness.differences import around_difference, around_index, describe_commands
 
 
 def test_log_is_shown_around_an_index() -> None:

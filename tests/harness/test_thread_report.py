@@ -15,8 +15,8 @@ import pytest
 from labrun.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.thread_dump import ThreadState
-from raft.thread_report import describe_hang, describe_thread, list_threads
-from raft.threads import Stacks, ThreadFacts, held_at
+from raft._harness.thread_report import describe_hang, describe_thread, list_threads
+from raft._harness.threads import Stacks, ThreadFacts, held_at
 
 PROGRAM = """import threading
 class Server:

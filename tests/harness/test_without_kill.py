@@ -1,4 +1,4 @@
-"""Tests of raft.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
+"""Tests of raft._harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
 
 from __future__ import annotations
 
@@ -171,7 +171,7 @@ def test_crash_leaves_objects_of_all_servers_alone(trial: Trial, rafts: list[Raf
 def test_thread_that_catches_everything_stops_running(
     trial: Trial, rafts: list[Raft], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("raft.without_kill.MAX_CAUGHT", 5)
+    monkeypatch.setattr("raft._harness.without_kill.MAX_CAUGHT", 5)
     caught: list[BaseException] = []
     may_end = threading.Event()
 

@@ -1,4 +1,4 @@
-"""Tests of kvraft.observed_raft and raft.command_summary: the Raft that a key/value server uses."""
+"""Tests of kvraft._harness.observed_raft and raft._harness.command_summary: the Raft that a key/value server uses."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ import pytest
 import labgob
 from conftest import REPOSITORY, Lab
 from fake_trial import FakeTrial
-from kvraft.observed_raft import RaftMaker
+from kvraft._harness.observed_raft import RaftMaker
 from labwatch.journal import as_json
+from raft._harness.command_summary import summarize
 from raft.api import ApplyCh, ApplyMsg
-from raft.command_summary import summarize
 from raft.persister import Persister
 
 WITHOUT_KILL = REPOSITORY / "tests/harness/staff/styles/without_kill.py"

@@ -14,7 +14,7 @@ import pytest
 
 import browser
 from browser import Browser, Page
-from kvraft.history import Operation, describe
+from kvraft._harness.history import Operation, describe
 from labwatch.picture import ours, page, write
 from observed_trial import BROKEN, REPOSITORY, observe_trial
 from test_picture import HOSTILE, PictureTrial, header, page_data, sendable, two_votes

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from kvraft.operation import Operation
+from kvraft._harness.operation import Operation
 
 MAX_CLERK_CALLS = 200_000  # that a trial keeps
 

@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from raft.threads import Place, Stacks
+from raft._harness.threads import Place, Stacks
 
 __tracebackhide__ = True
 

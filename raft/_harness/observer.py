@@ -55,7 +55,7 @@ class Observer(labrpc.Observer, Protocol):
         """The harness added a line to the trial's log: a method of Config that the test called, or a check's result."""
 
     def checked(self, check: int, step: CheckStep, text: str) -> None:
-        """A check of the test took a step (raft.check_events). `check` counts the checks of a trial, from 1.
+        """A check of the test took a step (raft._harness.check_events). `check` counts the checks of a trial, from 1.
 
         `text` is the check's name at "began", the reason for another attempt at "retry", and otherwise its result.
         """

@@ -2,8 +2,9 @@
 
 `judge` checks each key separately, because operations on different keys do not affect each other. Two operations prove
 most wrong histories wrong: for example, an Append that had returned, and a later Get without its value. So `judge`
-first looks for such a pair on every key (kvraft.contradictions). Then it searches for an order of the operations that
-explains all results (kvraft.linearizability): briefly on every key, and at length on those that are still undecided.
+first looks for such a pair on every key (kvraft._harness.contradictions). Then it searches for an order of the
+operations that explains all results (kvraft._harness.linearizability): briefly on every key, and at length on those
+that are still undecided.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from kvraft.contradictions import Contradiction, find_contradiction, first_contradiction
-from kvraft.linearizability import MAX_STEPS, Result, check
-from kvraft.operation import MAX_TEXT, Operation, by_key
+from kvraft._harness.contradictions import Contradiction, find_contradiction, first_contradiction
+from kvraft._harness.linearizability import MAX_STEPS, Result, check
+from kvraft._harness.operation import MAX_TEXT, Operation, by_key
 
 __all__ = ["Contradiction", "Judgement", "Operation", "describe", "find_contradiction", "first_contradiction", "judge"]
 

@@ -9,7 +9,7 @@ thread ends itself: after the crash, these steps raise `Crashed` in the thread t
 - waiting for a Condition, an Event or a Queue in a method of the Raft.
 
 A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards. applyCh drops all further messages.
-Threads that take none of these steps are ended in clean-up (raft.leaks).
+Threads that take none of these steps are ended in clean-up (raft._harness.leaks).
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ import threading
 from collections.abc import Sequence
 from typing import Any, NoReturn
 
+from raft._harness.leaks import Crashed, end_waits, threads_using
 from raft.api import ApplyCh
-from raft.leaks import Crashed, end_waits, threads_using
 from raft.persister import Persister
 
 __tracebackhide__ = True

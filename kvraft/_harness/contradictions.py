@@ -1,7 +1,7 @@
 """Cheap proofs that a history is not linearizable: a Get, and a write that contradicts its result.
 
 A contradiction is a proof, whatever the values are. Finding none proves nothing. As in the search for an order
-(kvraft.linearizability), operations with equal times overlap.
+(kvraft._harness.linearizability), operations with equal times overlap.
 
 Clients may write the same value again, so a value alone does not identify a write. Only the writes that a Get can see
 count: they were called before it returned, and no Put has certainly replaced them.
@@ -15,7 +15,7 @@ from collections import Counter, deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
-from kvraft.operation import Operation, by_key
+from kvraft._harness.operation import Operation, by_key
 
 Kind = Literal["early", "repeated", "missing", "foreign", "replaced", "reordered"]
 

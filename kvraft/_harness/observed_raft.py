@@ -10,15 +10,15 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from labrpc import ClientEnd
+from raft._harness.without_kill import RaftWithoutKill, has_kill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft
 from raft.persister import Persister
-from raft.without_kill import RaftWithoutKill, has_kill
 
 __tracebackhide__ = True
 
 
 class Observer(Protocol):
-    """The methods of raft.observer.Observer that a server's Raft calls."""
+    """The methods of raft._harness.observer.Observer that a server's Raft calls."""
 
     def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None: ...
 

@@ -1,11 +1,11 @@
-"""Put the facts about threads (raft.threads) into words, for real threads, virtual time and isolated servers alike."""
+"""Put the facts about threads (raft._harness.threads) into words, for all ways to run a trial."""
 
 from __future__ import annotations
 
 import collections
 from collections.abc import Iterable, Sequence
 
-from raft.threads import AwaitedLock, ThreadFacts
+from raft._harness.threads import AwaitedLock, ThreadFacts
 
 MAX_LINES = 50  # in a list of threads
 

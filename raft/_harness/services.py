@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import labgob
+from raft._harness.differences import around_index, describe_command
+from raft._harness.observer import Observer
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
-from raft.differences import around_index, describe_command
-from raft.observer import Observer
 
 __tracebackhide__ = True
 
