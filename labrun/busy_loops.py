@@ -21,7 +21,7 @@ from pathlib import Path
 from types import FrameType
 from typing import NamedTuple, Self
 
-from labsim.spin_watchdog import in_debugger
+from labsim.scheduler.spin_watchdog import in_debugger
 
 INTERVAL = 0.05  # s between two samples
 MIN_SHARE = 0.1  # of a core that the process must have used since the last sample; others may use most of the machine

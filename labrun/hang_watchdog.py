@@ -3,8 +3,9 @@
 In Go such a test hangs for ever. Here it fails after PATIENCE seconds, and the message says which call hangs, at which
 line, and which thread holds the lock that it waits for.
 
-This module watches trials on real threads. In virtual time the simulated world does it (labsim.hang_detector), with
-isolated servers the judge (labrun.isolated), and for Kill the harness (raft.config).
+This module watches trials on real threads. In virtual time the simulated world does it
+(labsim.scheduler.hang_detector), with isolated servers the judge (labrun.isolated), and for Kill the harness
+(raft.config).
 
 The watchdog counts its looks at the threads, one a second, instead of reading a clock. On a busy machine it looks less
 often, so a correct Raft does not fail there. The time at a debugger's prompt does not count.
@@ -29,9 +30,9 @@ import raft._harness.services
 import raft._harness.without_kill
 import raft.config
 from labrun.solution import Solution
-from labsim.hang_detector import Patience
-from labsim.spin_watchdog import in_debugger
-from labsim.thread_dump import is_library
+from labsim.scheduler.hang_detector import Patience
+from labsim.scheduler.spin_watchdog import in_debugger
+from labsim.scheduler.thread_dump import is_library
 from raft._harness.thread_report import describe_hang
 from raft._harness.threads import Stacks
 from raft.config import LabFailure, Trial

@@ -25,7 +25,7 @@ from labrun.solution import Solution
 from labrun.which_half import has_references
 
 if TYPE_CHECKING:
-    from labsim.scheduler import Schedule
+    from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
 PARTS = {"2A": "leader election", "2B": "log replication", "2C": "persistence", "2D": "log compaction"}

@@ -14,9 +14,9 @@ from typing import Any
 from labrun import HARNESS
 from labrun.solution import FILE_NAMES, Solution, check_offers, find_clerk, load_error
 from labsim import SimulationError, World
-from labsim.attributes import attribute
-from labsim.scheduler import Schedule, WakeUpLatency
-from labsim.thread_dump import ThreadState
+from labsim.race.attributes import attribute
+from labsim.scheduler.core import Schedule, WakeUpLatency
+from labsim.scheduler.thread_dump import ThreadState
 from raft._harness.threads import Stacks
 
 __tracebackhide__ = True

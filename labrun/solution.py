@@ -113,7 +113,7 @@ class Solution:
 
     def owns(self, path: str) -> bool:
         """Whether a file belongs to the solution, or is the shipped Raft, on which a solution may be based."""
-        from labsim.thread_dump import is_library  # takes 20 ms, and a process for one server does without
+        from labsim.scheduler.thread_dump import is_library  # takes 20 ms, and a process for one server does without
 
         return Path(path) == SHIPPED or (self.contains(Path(path)) and not is_library(path))
 

@@ -13,7 +13,7 @@ from labrun.busy_loops import BusyLoop
 from labrun.locked_calls import LockedCalls
 from labrun.rule_check import RuleCheck
 from labrun.solution import Solution
-from labsim.race_report import Race
+from labsim.race.report import Race
 from labwatch import Journal
 from raft.config import Observer, Trial
 

@@ -45,9 +45,9 @@ from labrun.simulated_world import (
 from labrun.solution import importable
 from labrun.trial_run import TrialRun
 from labsim import Endless, Patience, Stuck, World
-from labsim.race_report import group_by_line
-from labsim.scheduler import MAIN_THREAD, Schedule
-from labsim.thread_dump import ThreadState, frames_of_program
+from labsim.race.report import group_by_line
+from labsim.scheduler.core import MAIN_THREAD, Schedule
+from labsim.scheduler.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
 from labwatch import RING, Journal
 from raft._harness.thread_report import describe_hang, describe_thread, list_threads

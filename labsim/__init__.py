@@ -42,7 +42,7 @@ A world can fail. `run` then raises one of these errors, and no thread of the wo
   modules for these.
 
 With `watch`, a function that selects files by their paths, a world looks for data races in these files: see
-`world.detector.races` and labsim.race_detector.
+`world.detector.races` and labsim.race.detector.
 
 Code in C that blocks is not virtual, and blocks the whole world. Records of `logging` carry virtual times, and also
 reach the handlers of the process. The program sees four processors on any machine. If a real thread uses one of the
@@ -55,7 +55,7 @@ from __future__ import annotations
 
 from labsim import released_names  # noqa: F401 - adds the aliases
 from labsim.errors import Deadlock, Endless, SimulationError, Spin, Stuck, Unsupported
-from labsim.hang_detector import Patience
+from labsim.scheduler.hang_detector import Patience
 from labsim.world import World
 
 __all__ = ["Deadlock", "Endless", "Patience", "SimulationError", "Spin", "Stuck", "Unsupported", "World"]

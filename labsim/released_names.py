@@ -8,6 +8,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 from labsim import scheduler
+from labsim.scheduler import core
 
 MOVED_MODULES = {
     "labsim.race": {"Detector": "labsim.race_detector:Detector", "Race": "labsim.race_report:Race"},
@@ -30,4 +31,4 @@ class _MovedModules:
 
 
 sys.meta_path.append(_MovedModules())
-vars(scheduler).update(Wakeups=scheduler.WakeUpLatency, AT_ONCE=scheduler.NO_LATENCY)
+vars(scheduler).update(Wakeups=core.WakeUpLatency, AT_ONCE=core.NO_LATENCY)

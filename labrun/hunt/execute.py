@@ -18,7 +18,7 @@ from labrun.rule_check import PaperBroken
 from labrun.solution import Solution, SolutionError
 from labrun.virtual_time import VirtualTrial
 from labsim import Unsupported, World
-from labsim.scheduler import Schedule
+from labsim.scheduler.core import Schedule
 from labwatch import Journal
 from raft.config import Config
 

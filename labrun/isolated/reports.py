@@ -11,7 +11,7 @@ from typing import Any
 import labgob
 from labrun.busy_loops import BusyLoop
 from labrun.isolated import wire_protocol as wire
-from labsim.race_report import Race
+from labsim.race.report import Race
 from labwatch.source import CallSite, Line
 from raft._harness.observer import NoObserver
 from raft.config import LabFailure, LeakWarning, Trial

@@ -25,8 +25,8 @@ from labrun.isolated.workers import Workers
 from labrun.record import CAUSES
 from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution import SolutionError
-from labsim.scheduler import SECOND, Scheduler
-from labsim.simulated_thread import SimThread
+from labsim.scheduler.core import SECOND, Scheduler
+from labsim.scheduler.simulated_thread import SimThread
 from raft.config import LabFailure
 
 __tracebackhide__ = True

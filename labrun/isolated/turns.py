@@ -18,7 +18,7 @@ from typing import Annotated
 import msgspec
 
 from labrun.isolated import wire_protocol as wire
-from labsim.scheduler import Schedule
+from labsim.scheduler.core import Schedule
 
 NEVER = 1 << 62  # ns
 LATENCY = 20_000  # ns that a message takes at least from one process to another

@@ -36,9 +36,9 @@ from labrun.sanitize import MAX_TEXT, shown
 from labrun.simulated_world import SWITCH, WAKEUPS, Watched, load_solution, observe_encoding, server_of, stacks_of
 from labrun.solution import Solution, SolutionError, importable
 from labsim import SimulationError, World
-from labsim.scheduler import Scheduler
-from labsim.simulated_thread import SimThread
-from labsim.thread_dump import thread_states
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.simulated_thread import SimThread
+from labsim.scheduler.thread_dump import thread_states
 from raft._harness.threads import Stacks
 
 __tracebackhide__ = True

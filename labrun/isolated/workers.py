@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from labsim.scheduler import Scheduler
-from labsim.simulated_thread import SimThread
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.simulated_thread import SimThread
 
 
 class Workers:

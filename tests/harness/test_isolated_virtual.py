@@ -70,7 +70,7 @@ class Raft:
 """
 
 # A loop without end, which labsim stops after 0.2 s instead of its usual 3 s
-SPINS = "from labsim.spin_watchdog import _watchdog, hurry\nassert _watchdog.target[1] == 3\nhurry()\nwhile True: pass"
+SPINS = "from labsim.scheduler.spin_watchdog import _watchdog, hurry\nassert _watchdog.target[1] == 3\nhurry()\nwhile True: pass"
 
 Run = Callable[..., IsolatedTrial]
 

@@ -27,7 +27,8 @@ from typing import Any
 import pytest
 
 import labsim
-from labsim import SimulationError, World, dataclass_cache
+from labsim import SimulationError, World
+from labsim.modules import dataclass_cache
 
 
 @pytest.fixture
@@ -446,12 +447,15 @@ from labsim import World
 for watch in (None, lambda path: True):
     with World("seed", fresh=[Path(".")], watch=watch) as world:
         world.import_module("queue")
-    print(sorted(name for name in ("labsim.race_detector", "labsim.race_report", "labsim.instrument") if name in sys.modules))
+    print(sorted(name for name in ("labsim.race.detector", "labsim.race.report", "labsim.race.instrument") if name in sys.modules))
 """
     environment = {**os.environ, "PYTHONPATH": str(Path(labsim.__file__).parents[1])}
     command = [sys.executable, "-c", script]
     result = subprocess.run(command, cwd=tmp_path, env=environment, check=True, capture_output=True, text=True)
-    assert result.stdout.splitlines() == ["[]", "['labsim.instrument', 'labsim.race_detector', 'labsim.race_report']"]
+    assert result.stdout.splitlines() == [
+        "[]",
+        "['labsim.race.instrument', 'labsim.race.detector', 'labsim.race.report']",
+    ]
 
 
 def test_world_works_without_posix_modules(tmp_path: Path) -> None:

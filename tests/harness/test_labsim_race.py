@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from labsim import World
-from labsim.race_report import Race, RacingAccess, group_by_line
+from labsim.race.report import Race, RacingAccess, group_by_line
 
 SEEDS = 4  # enough for each of two threads to come first
 

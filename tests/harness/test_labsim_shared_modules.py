@@ -11,7 +11,8 @@ import pytest
 
 from labrun import HARNESS, LAB
 from labrun.simulated_world import STATELESS
-from labsim import World, shared_modules
+from labsim import World
+from labsim.modules import shared_modules
 
 TOOLS = """
 import threading, time

@@ -28,7 +28,7 @@ import pytest
 
 import labgob
 from labsim import Deadlock, Endless, Patience, SimulationError, Spin, Stuck, Unsupported, World
-from labsim.scheduler import SECOND, Scheduler, WakeUpLatency
+from labsim.scheduler.core import SECOND, Scheduler, WakeUpLatency
 from labsim.trace import compare
 
 REPOSITORY = Path(__file__).parents[2]

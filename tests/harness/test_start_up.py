@@ -58,8 +58,8 @@ def test_run_imports_only_needed_modules(how: list[str]) -> None:
     modules = set(run(IMPORTED, *how).stdout.rpartition("\n")[0].rpartition("\n")[2].split())
     assert "labrun.plugin" in modules
     assert not modules & {
-        "labsim.race_detector",
-        "labsim.instrument",
+        "labsim.race.detector",
+        "labsim.race.instrument",
         "labrun.isolated.judge",
         "labgrade",
         "subprocess32",

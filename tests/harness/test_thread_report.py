@@ -14,7 +14,7 @@ import pytest
 
 from labrun.simulated_world import stacks_of
 from labsim import Deadlock, World
-from labsim.thread_dump import ThreadState
+from labsim.scheduler.thread_dump import ThreadState
 from raft._harness.thread_report import describe_hang, describe_thread, list_threads
 from raft._harness.threads import Stacks, ThreadFacts, held_at
 

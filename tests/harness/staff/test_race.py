@@ -11,7 +11,7 @@ from labrun import solution
 from labrun.options import RACE_SHARE
 from labrun.simulated_world import Watched, server_of
 from labrun.virtual_time import VirtualTrial
-from labsim.race_report import Place, Race, RacingAccess
+from labsim.race.report import Place, Race, RacingAccess
 
 SEEDS = 20
 

@@ -28,7 +28,7 @@ here:
 
 Trace functions written in Python would be hit, too, and CPython removes those that raise; `untraced` keeps them out.
 
-CPython 3.12 also needs a monitor that raises at jumps (labsim.python_versions).
+CPython 3.12 also needs a monitor that raises at jumps (labsim.scheduler.python_versions).
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ from typing import Any
 
 from greenlet import GreenletExit
 
-from labsim.python_versions import monitor_jumps, remove_monitoring_callbacks
-from labsim.thread_dump import frames_of_program
+from labsim.scheduler.python_versions import monitor_jumps, remove_monitoring_callbacks
+from labsim.scheduler.thread_dump import frames_of_program
 
 
 class Ended(GreenletExit):

@@ -1,7 +1,7 @@
 """The race detector: finds accesses to one variable, one of them a write, of which neither happens before the other.
 
-`labsim.vector_clocks` defines "happens before". The detector never reports accesses that are ordered. It reports every
-variable with a race in this run, though not every pair of lines that race for it.
+`labsim.race.vector_clocks` defines "happens before". The detector never reports accesses that are ordered. It reports
+every variable with a race in this run, though not every pair of lines that race for it.
 
 An access goes through these modules: `instrument` adds a call of a hook to the program's code; the hook, in
 `access_hooks`, finds the variable in `shared_variables`; the variable compares the access with earlier ones
@@ -24,17 +24,17 @@ from random import Random
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
-from labsim.access_history import Access, Stack, ThreadState, Variable
-from labsim.access_hooks import AccessHooks
-from labsim.attributes import attribute, lock_of
-from labsim.instrument import MODULE, PREFIX
-from labsim.primitives import UNORDERED
-from labsim.race_report import Place, Race, RacingAccess, short_path
-from labsim.scheduler import SECOND, Scheduler
-from labsim.shared_variables import CONTAINERS, Activation, SharedVariables
-from labsim.simulated_thread import SimThread
-from labsim.thread_dump import is_library
-from labsim.vector_clocks import ThreadClock, VectorClocks
+from labsim.race.access_history import Access, Stack, ThreadState, Variable
+from labsim.race.access_hooks import AccessHooks
+from labsim.race.attributes import attribute, lock_of
+from labsim.race.instrument import MODULE, PREFIX
+from labsim.race.report import Place, Race, RacingAccess, short_path
+from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables
+from labsim.race.vector_clocks import ThreadClock, VectorClocks
+from labsim.scheduler.core import SECOND, Scheduler
+from labsim.scheduler.primitives import UNORDERED
+from labsim.scheduler.simulated_thread import SimThread
+from labsim.scheduler.thread_dump import is_library
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

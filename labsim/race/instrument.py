@@ -1,6 +1,6 @@
 """Instrument a program for race detection: add a call before each access to data that threads may share.
 
-The added calls are on the right. Their functions, the hooks, are in `labsim.access_hooks`:
+The added calls are on the right. Their functions, the hooks, are in `labsim.race.access_hooks`:
 
     self.term                 _read(self, "term").term
     self.term = t             _write(self, "term").term = t
@@ -34,7 +34,7 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
-from labsim.function_scopes import Comprehension, Function, Scope, assigned_name, defaults_and_decorators
+from labsim.race.function_scopes import Comprehension, Function, Scope, assigned_name, defaults_and_decorators
 
 PREFIX = "_labsim_"  # of all added names. With two underscores, names in a class would be mangled
 MODULE = f"{PREFIX}module"  # the global variable that refers to the module itself

@@ -11,9 +11,9 @@ from functools import lru_cache
 from types import CodeType, FrameType
 from typing import NamedTuple, TypeVar
 
-from labsim.simulated_thread import SimThread
+from labsim.scheduler.simulated_thread import SimThread
 
-LABSIM = os.path.dirname(os.path.abspath(__file__)) + os.sep
+LABSIM = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
 _LIBRARY = tuple(
     os.path.join(os.path.realpath(folder), "")
     for folder in (LABSIM, *map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")))

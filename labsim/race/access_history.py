@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from types import CodeType
 from typing import Any
 
-from labsim.simulated_thread import SimThread
-from labsim.vector_clocks import Epoch, ThreadClock, VectorClock
+from labsim.race.vector_clocks import Epoch, ThreadClock, VectorClock
+from labsim.scheduler.simulated_thread import SimThread
 
 MAX_READS = 8
 """The number of reads that a variable remembers. A race can be missed only if more reads than this are concurrent."""

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Callable
 from types import FrameType, TracebackType
 
-from labsim.spin_watchdog import hurry, in_debugger
+from labsim.scheduler.spin_watchdog import hurry, in_debugger
 
 
 class CtrlC:

@@ -5,10 +5,11 @@ function of the program finds the world's `time`, while pytest's threads, whose 
 import what they always did. An import looks for a module in this order:
 
 1. modules that the world has loaded already;
-2. shims (labsim.stdlib_shims) for `threading`, `time`, `queue`, `random` and others, which are not in `sys.modules`;
+2. shims (labsim.modules.stdlib_shims) for `threading`, `time`, `queue`, `random` and others, which are not in
+   `sys.modules`;
 3. other modules of the standard library, which are the real ones;
 4. modules on `sys.path` below a `fresh` folder, such as the lab's packages, which are executed for the world,
-   unless they are stateless and an earlier world has executed them (labsim.shared_modules);
+   unless they are stateless and an earlier world has executed them (labsim.modules.shared_modules);
 5. modules beside a file that was given to `load`, such as a solution's helpers, which are executed for the world, also
    by `from .helper import x`. A helper that imports the file itself gets the module that `load` has created. If a
    solution `raft.py` imports from the lab's package `raft`, it gets the lab's, which comes first;
@@ -34,12 +35,12 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from labsim import dataclass_cache
-from labsim.shared_modules import SharedModules
-from labsim.stdlib_shims import REEXECUTED, Shims, copy_module
+from labsim.modules import dataclass_cache
+from labsim.modules.shared_modules import SharedModules
+from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
 
 if TYPE_CHECKING:
-    from labsim.race_detector import Detector
+    from labsim.race.detector import Detector
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -300,7 +301,7 @@ def _code(name: str, path: str, watched: bool) -> CodeType:
         return known[1]
     code: CodeType | None
     if watched:
-        from labsim.instrument import instrument  # takes time, and most worlds do without
+        from labsim.race.instrument import instrument  # takes time, and most worlds do without
 
         code = instrument(path)
     else:

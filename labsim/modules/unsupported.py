@@ -24,9 +24,9 @@ from types import FrameType, ModuleType
 from typing import Any, NoReturn
 
 from labsim.errors import Unsupported
-from labsim.scheduler import Scheduler
-from labsim.spin_watchdog import in_debugger
-from labsim.thread_dump import frames_of_program, place_in_program
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.spin_watchdog import in_debugger
+from labsim.scheduler.thread_dump import frames_of_program, place_in_program
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

@@ -23,10 +23,10 @@ from types import FrameType
 from typing import Any
 
 from labsim.errors import Spin
-from labsim.python_versions import stop_monitoring
-from labsim.scheduler import Scheduler
-from labsim.thread_dump import describe_stack, place_in_program
-from labsim.thread_exit import QUIET, Interrupt, interrupt_repeatedly, post
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.python_versions import stop_monitoring
+from labsim.scheduler.thread_dump import describe_stack, place_in_program
+from labsim.scheduler.thread_exit import QUIET, Interrupt, interrupt_repeatedly, post
 
 LIMIT_AFTER_CTRL_C = 0.2  # s
 _CHECKS = 8  # until the limit is reached
@@ -111,8 +111,9 @@ def watched(scheduler: Scheduler, spin: float, function: Callable[..., Any], *ar
         _watchdog.watch(scheduler, spin)
         return function(*args, **kwargs)
     finally:
-        # An Interrupt may be raised at any call here, so each line is C or a plain store: see labsim.thread_exit. One
-        # that was scheduled before this thread gets the lock is raised by the time that acquire() returns.
+        # An Interrupt may be raised at any call here, so each line is C or a plain store: see
+        # labsim.scheduler.thread_exit. One that was scheduled before this thread gets the lock is raised by the time
+        # that acquire() returns.
         scheduler.watched = False
         try:
             _watchdog.interrupting.acquire()

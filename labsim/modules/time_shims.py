@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from labsim.scheduler import SECOND, Scheduler
+from labsim.scheduler.core import SECOND, Scheduler
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

@@ -41,11 +41,11 @@ from typing import Any, Literal, NoReturn, Protocol, get_args
 from greenlet import getcurrent, greenlet
 
 from labsim.errors import Deadlock, Endless, SimulationError, Stuck, Unsupported
-from labsim.greenlet_pool import pool_of_current_greenlet
-from labsim.hang_detector import Patience
-from labsim.simulated_thread import SimThread, Waitable
-from labsim.thread_dump import ThreadState, thread_states
-from labsim.thread_exit import QUIET, Ended, Interrupt, ends_the_run, interrupt_repeatedly, post
+from labsim.scheduler.greenlet_pool import pool_of_current_greenlet
+from labsim.scheduler.hang_detector import Patience
+from labsim.scheduler.simulated_thread import SimThread, Waitable
+from labsim.scheduler.thread_dump import ThreadState, thread_states
+from labsim.scheduler.thread_exit import QUIET, Ended, Interrupt, ends_the_run, interrupt_repeatedly, post
 from labsim.trace import Event
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
@@ -120,7 +120,7 @@ class Outside(Protocol):
 
 
 class Observer(Protocol):
-    """Receives everything that orders the steps of threads. labsim.race_detector.Detector describes the methods."""
+    """Receives everything that orders the steps of threads. labsim.race.detector.Detector describes the methods."""
 
     def started(self, thread: SimThread) -> None: ...
     def ended(self, thread: SimThread) -> None: ...
@@ -188,7 +188,7 @@ class Scheduler:
         self.failure: BaseException | None = None
         self.over = False
         self.closed = False
-        self.watched = False  # whether labsim.spin_watchdog catches what `interrupt_repeatedly` raises
+        self.watched = False  # whether labsim.scheduler.spin_watchdog catches what `interrupt_repeatedly` raises
         self.os_thread = get_ident()
         self.begin(seed)
 
@@ -471,7 +471,7 @@ class Scheduler:
         try:
             function(*args, **kwargs)
         except BaseException as error:
-            Interrupt.__init__ = QUIET  # type: ignore[method-assign]  # this must come first: see labsim.thread_exit
+            Interrupt.__init__ = QUIET  # type: ignore[method-assign]  # this must come first: see labsim.scheduler.thread_exit
             try:
                 post(self.os_thread, Interrupt)
             except Interrupt:

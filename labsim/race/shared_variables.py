@@ -16,7 +16,7 @@ from functools import cache, partial
 from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
-from labsim.access_history import Variable
+from labsim.race.access_history import Variable
 
 CONTAINERS = (list, dict, set, deque, bytearray)
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any
 
-from labsim.primitives import Lock
+from labsim.scheduler.primitives import Lock
 
 
 def attribute(obj: object, name: str) -> Any:

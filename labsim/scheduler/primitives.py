@@ -17,8 +17,8 @@ from collections import deque
 from threading import TIMEOUT_MAX
 from typing import Any, ClassVar, NamedTuple, NoReturn
 
-from labsim.scheduler import SECOND, Scheduler
-from labsim.simulated_thread import SimThread
+from labsim.scheduler.core import SECOND, Scheduler
+from labsim.scheduler.simulated_thread import SimThread
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

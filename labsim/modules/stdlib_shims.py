@@ -1,12 +1,12 @@
 """The modules that programs in a world import where the standard library's use real threads, time or randomness.
 
 - `Shims.copies` create copies of modules in which some names are replaced: `_thread`, `time`, `datetime`, `os`, `sys`
-  and those of labsim.unsupported. (labsim.importer adds `importlib`.)
+  and those of labsim.modules.unsupported. (labsim.modules.importer adds `importlib`.)
 - REEXECUTED are modules whose source is executed again on top of these copies, so that they behave exactly as in this
   version of Python: `threading`, `queue`, `concurrent.futures` and others. `Shims.patches` then change a few of them,
   and each gives its reason.
 
-Only this module and labsim.python_versions depend on how a version of Python is implemented.
+Only this module and labsim.scheduler.python_versions depend on how a version of Python is implemented.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from random import Random
 from types import BuiltinFunctionType, FrameType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
-from labsim import unsupported
 from labsim.errors import SimulationError
-from labsim.primitives import UNORDERED, Lock, primitives_of
-from labsim.scheduler import Scheduler
-from labsim.simulated_thread import SimThread
-from labsim.thread_dump import thread_states
-from labsim.thread_exit import Ended, ends_the_run
-from labsim.time_shims import datetime_replacements, time_replacements
+from labsim.modules import unsupported
+from labsim.modules.time_shims import datetime_replacements, time_replacements
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.primitives import UNORDERED, Lock, primitives_of
+from labsim.scheduler.simulated_thread import SimThread
+from labsim.scheduler.thread_dump import thread_states
+from labsim.scheduler.thread_exit import Ended, ends_the_run
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -402,7 +402,7 @@ def _patch_queue(module: Any) -> None:
 
 
 def _ignore_order(module: ModuleType) -> None:
-    """The module's own locks do not order threads (labsim.primitives.UNORDERED)."""
+    """The module's own locks do not order threads (labsim.scheduler.primitives.UNORDERED)."""
     for lock in vars(module).values():
         if isinstance(lock, Lock):
             lock.order = UNORDERED

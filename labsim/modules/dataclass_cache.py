@@ -16,7 +16,7 @@ import typing
 from collections.abc import Iterator
 from typing import Any
 
-from labsim.stdlib_shims import copy_module
+from labsim.modules.stdlib_shims import copy_module
 
 MOST = 100  # classes in a file, and lines in a class, that `prepare` looks at; without a limit, a file could take hours
 

@@ -1,6 +1,7 @@
 """Work around differences between versions of Python.
 
-labsim.stdlib_shims handles another difference: it replaces names of the standard library that only some versions have.
+labsim.modules.stdlib_shims handles another difference: it replaces names of the standard library that only some
+versions have.
 """
 
 from __future__ import annotations

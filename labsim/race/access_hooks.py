@@ -1,8 +1,8 @@
 """The functions that instrumented code calls before each access to what threads may share.
 
-`labsim.instrument` puts the calls into the code; its docstring shows where. A hook passes the access on to the race
-detector, and returns the object that the code is about to use. Each access is also a scheduling point: another thread
-may run before it.
+`labsim.race.instrument` puts the calls into the code; its docstring shows where. A hook passes the access on to the
+race detector, and returns the object that the code is about to use. Each access is also a scheduling point: another
+thread may run before it.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from random import Random
 from types import FrameType, FunctionType, MethodWrapperType, WrapperDescriptorType
 from typing import Any, Protocol
 
-from labsim.access_history import Variable
-from labsim.attributes import attribute
-from labsim.instrument import PREFIX
-from labsim.scheduler import Scheduler
-from labsim.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
+from labsim.race.access_history import Variable
+from labsim.race.attributes import attribute
+from labsim.race.instrument import PREFIX
+from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
+from labsim.scheduler.core import Scheduler
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -31,7 +31,7 @@ _CHANGING_METHODS = {
 
 
 class Recorder(Protocol):
-    """The part of labsim.race_detector.Detector that the hooks use."""
+    """The part of labsim.race.detector.Detector that the hooks use."""
 
     variables: SharedVariables
 

@@ -1,0 +1,1 @@
+"""The modules of a world: its imports, and its replacements for parts of the standard library."""
