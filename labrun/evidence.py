@@ -13,13 +13,13 @@ from labrun.locked_calls import line_of
 from labrun.sanitize import shown
 from labrun.service import files_of_service
 from labwatch import Broken
-from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
+from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
 from raft._harness.threads import describe_exception, is_of_program
 
 if TYPE_CHECKING:
     from labrun.solution import Solution
     from labrun.trial_run import TrialRun
-    from labwatch.trial_index import ServiceEvidence
+    from labwatch.views.trial_index import ServiceEvidence
 
 MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
 
@@ -32,7 +32,7 @@ def causes_of(
     Empty without a journal. After an internal error, the only cause says so.
     """
     from labwatch.causes import likely  # imported here, because few trials need it
-    from labwatch.trial_index import Evidence
+    from labwatch.views.trial_index import Evidence
 
     journal = run.journal
     if journal is None:
@@ -62,7 +62,7 @@ def causes_of(
 
 def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     """`trial` is a Trial of kvraft.config."""
-    from labwatch.trial_index import ServiceEvidence
+    from labwatch.views.trial_index import ServiceEvidence
 
     source = Source(files_of_service(service)[:MAX_FILES])
     wrong_key = trial.judgement.key if trial.judgement and trial.judgement.verdict == "illegal" else None

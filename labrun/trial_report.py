@@ -27,8 +27,8 @@ from labrun.virtual_time import RaceFound
 from labrun.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labwatch import Journal
 from labwatch.picture import page, write
-from labwatch.step_log import shorten_log
-from labwatch.text_timeline import columns, painted
+from labwatch.views.step_log import shorten_log
+from labwatch.views.text_timeline import columns, painted
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
 MAX_RACES = 10  # described in full

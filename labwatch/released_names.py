@@ -25,6 +25,6 @@ def _add_renamed_module(old: str, new: str) -> None:
     _add_module(old, __getattr__=lambda name: getattr(import_module(f"labwatch.{new}"), name))
 
 
-_add_renamed_module("columns", "text_timeline")
+_add_renamed_module("columns", "views.text_timeline")
 _add_renamed_module("newer_terms", "raft_rules.newer_terms")
 _add_module("paper", Broken=raft_rules.Broken, Monitor=raft_rules.Monitor, judge=judge)

@@ -12,7 +12,7 @@ import labgob
 from labrun.busy_loops import BusyLoop
 from labrun.isolated import wire_protocol as wire
 from labsim.race.report import Race
-from labwatch.source import CallSite, Line
+from labwatch.source.lines import CallSite, Line
 from raft._harness.observer import NoObserver
 from raft.config import LabFailure, LeakWarning, Trial
 

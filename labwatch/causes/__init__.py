@@ -12,10 +12,10 @@ Nothing proves that the observation made the test fail, so the messages are call
 
 from __future__ import annotations
 
-from labwatch.causes import leaders, threads
 from labwatch.causes.common import first_message
-from labwatch.causes.lab2 import likely_in_lab_2
-from labwatch.trial_index import Evidence, TrialIndex
+from labwatch.causes.lab2 import leaders, threads
+from labwatch.causes.lab2.order import likely_in_lab_2
+from labwatch.views.trial_index import Evidence, TrialIndex
 
 MAX_CAUSES = 3
 
@@ -28,6 +28,6 @@ def likely(evidence: Evidence) -> list[str]:
         return first_message([leaders.too_many_heartbeats], trial)
     if evidence.service is None:
         return likely_in_lab_2(trial)[:MAX_CAUSES]
-    from labwatch.causes.lab3 import likely_in_lab_3  # here, because lab 2 must work without the package kvraft
+    from labwatch.causes.lab3.order import likely_in_lab_3  # here, because lab 2 must work without the package kvraft
 
     return likely_in_lab_3(trial, evidence.service)[:MAX_CAUSES]

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from labwatch import journal as j
-from labwatch.trial_index import Call
+from labwatch.views.trial_index import Call
 from raft._harness.differences import short_repr
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message

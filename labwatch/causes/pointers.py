@@ -1,4 +1,4 @@
-"""Phrases that point to the functions of a solution in which a mistake may be (labwatch.code_places).
+"""Phrases that point to the functions of a solution in which a mistake may be (labwatch.source.code_places).
 
 If a place is not found, its part of the phrase is left out.
 """
@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labwatch.code_places import describe, distinct
-from labwatch.source import Line
-from labwatch.trial_index import HANDLERS, TrialIndex
+from labwatch.source.code_places import describe, distinct
+from labwatch.source.lines import Line
+from labwatch.views.trial_index import HANDLERS, TrialIndex
 
 MAX_FUNCTIONS = 4  # more of them would point nowhere
 

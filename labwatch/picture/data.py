@@ -3,7 +3,8 @@
 `Trial` reads the lines of a journal file (schema: labwatch.journal). It ignores unknown and invalid lines, because a
 submission may have written the file. Times are converted to whole microseconds.
 
-The roles and terms of servers come from labwatch.server_roles. An instance that has crashed no longer changes them.
+The roles and terms of servers come from labwatch.views.server_roles. An instance that has crashed no longer changes
+them.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ import msgspec
 
 from labwatch.journal import shorten
 from labwatch.message_fields import field_of, kind_of, may_be_prevote, number_of
-from labwatch.message_text import describe_reply, describe_request
-from labwatch.server_roles import ServerRoles
+from labwatch.views.message_text import describe_reply, describe_request
+from labwatch.views.server_roles import ServerRoles
 
 Kind = Literal["vote", "entries", "heartbeat", "snapshot", "other"]
 

@@ -1,4 +1,4 @@
-"""Tests of labwatch.text_timeline, which prints the events of a trial in columns."""
+"""Tests of labwatch.views.text_timeline, which prints the events of a trial in columns."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 from fake_trial import FakeTrial
 from labrpc import Loss
 from labwatch import Journal
-from labwatch.text_timeline import columns, painted
+from labwatch.views.text_timeline import columns, painted
 
 
 @dataclass

@@ -1,8 +1,8 @@
-"""Tests of raft._harness.differences and labwatch.step_log, which let a failure fit on a screen."""
+"""Tests of raft._harness.differences and labwatch.views.step_log, which let a failure fit on a screen."""
 
 from __future__ import annotations
 
-from labwatch.step_log import MAX_STEPS, shorten_log
+from labwatch.views.step_log import MAX_STEPS, shorten_log
 from raft._harness.differences import around_difference, around_index, describe_commands
 
 

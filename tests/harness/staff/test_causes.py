@@ -15,19 +15,19 @@ from conftest import REPOSITORY, VARIANT, Lab
 from labrun.standstills import is_standstill
 from labwatch import Broken
 from labwatch.causes import likely
-from labwatch.causes.applying import applied_out_of_order
-from labwatch.causes.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
-from labwatch.causes.leaders import obeyed_older_leader
-from labwatch.causes.pitfalls import late_binding
-from labwatch.causes.replication import (
+from labwatch.causes.lab2.applying import applied_out_of_order
+from labwatch.causes.lab2.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
+from labwatch.causes.lab2.leaders import obeyed_older_leader
+from labwatch.causes.lab2.pitfalls import late_binding
+from labwatch.causes.lab2.replication import (
     backs_up_in_small_steps,
     everything_refused,
     lost_call_taken_for_refusal,
     majority_not_committed,
     next_index_below_1,
 )
-from labwatch.source import Complaint, Line, Source
-from labwatch.trial_index import Evidence, TrialIndex
+from labwatch.source.lines import Complaint, Line, Source
+from labwatch.views.trial_index import Evidence, TrialIndex
 from observed_trial import observe_trial
 from raft.api import ApplyMsg
 from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply

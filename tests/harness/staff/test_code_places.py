@@ -8,10 +8,10 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.service import files_of_service, find_service
-from labwatch.code_patterns import unstarted_threads
-from labwatch.code_places import Places, describe
-from labwatch.service_places import ServicePlaces
-from labwatch.source import Line, Source
+from labwatch.source.code_patterns import unstarted_threads
+from labwatch.source.code_places import Places, describe
+from labwatch.source.lines import Line, Source
+from labwatch.source.service_places import ServicePlaces
 
 RAFT = """
 def Make():

@@ -10,8 +10,8 @@ import pytest
 
 from check_causes import Diagnosed, diagnose
 from conftest import REPOSITORY, VARIANT
-from labwatch import code_patterns
-from labwatch.source import Source
+from labwatch.source import code_patterns
+from labwatch.source.lines import Source
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from labwatch.causes import (
+from labwatch.causes.common import REACTION_TIME, first_message
+from labwatch.causes.lab2 import (
     applying,
     elections,
     interface,
@@ -15,8 +16,7 @@ from labwatch.causes import (
     rules,
     threads,
 )
-from labwatch.causes.common import REACTION_TIME, first_message
-from labwatch.trial_index import TrialIndex
+from labwatch.views.trial_index import TrialIndex
 
 Diagnoses = tuple[Callable[[TrialIndex], Iterator[str]], ...]
 

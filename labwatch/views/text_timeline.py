@@ -22,8 +22,8 @@ failure, broken rules of the paper and races span all columns. A check that take
 one for each new reason to try again.
 
 Fields of messages are recognised by their names in Figure 2, ignoring case and underscores. Messages of other methods
-are shown unchanged. labwatch.server_roles explains how roles are found. If the columns would have fewer than NARROW
-characters, each server has only its bar, and the text is at the right.
+are shown unchanged. labwatch.views.server_roles explains how roles are found. If the columns would have fewer than
+NARROW characters, each server has only its bar, and the text is at the right.
 
 Text of a submission is shortened and escaped.
 """
@@ -43,10 +43,10 @@ import msgspec
 import labgob
 from labwatch import journal as j
 from labwatch.message_fields import Message, field_of, kind_of, may_be_prevote, unsent
-from labwatch.message_text import describe_log_end, describe_reply, describe_request
-from labwatch.server_roles import ServerRoles
-from labwatch.source import Source
-from labwatch.trial_index import Call, Evidence, TrialIndex
+from labwatch.source.lines import Source
+from labwatch.views.message_text import describe_log_end, describe_reply, describe_request
+from labwatch.views.server_roles import ServerRoles
+from labwatch.views.trial_index import Call, Evidence, TrialIndex
 
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.

@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING, Any
 
 import labgob
 from labwatch import journal as j
-from labwatch.service_places import ServicePlaces
-from labwatch.source import Line
-from labwatch.trial_index import ServiceEvidence, TrialIndex
+from labwatch.source.lines import Line
+from labwatch.source.service_places import ServicePlaces
+from labwatch.views.trial_index import ServiceEvidence, TrialIndex
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall

@@ -14,9 +14,9 @@ import ast
 import re
 from collections.abc import Iterable
 
-from labwatch.call_graph import CallGraph
 from labwatch.message_fields import plainly
-from labwatch.source import Line
+from labwatch.source.call_graph import CallGraph
+from labwatch.source.lines import Line
 
 VARIABLES = {
     "currentTerm": "(curr?(ent)?)?term",

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 
 from labwatch.causes import pointers
 from labwatch.causes.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, at, named, where
-from labwatch.causes.leaders import intervals
-from labwatch.trial_index import Call, TrialIndex
+from labwatch.causes.lab2.leaders import intervals
+from labwatch.views.trial_index import Call, TrialIndex
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
 SLOW_START = 0.1  # s from the start of an election to its first request

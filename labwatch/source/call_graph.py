@@ -12,9 +12,9 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 
-from labwatch.code_patterns import unstarted_threads
 from labwatch.message_fields import plainly
-from labwatch.source import Line, Source
+from labwatch.source.code_patterns import unstarted_threads
+from labwatch.source.lines import Line, Source
 
 MAX_WAY = 4  # functions
 

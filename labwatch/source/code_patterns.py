@@ -1,7 +1,7 @@
 """Python pitfalls that can be recognised in a solution's source, without running it.
 
 A pattern may be harmless where it stands. So a diagnosis combines it with its effect in the trial
-(labwatch.causes.pitfalls).
+(labwatch.causes.lab2.pitfalls).
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from labwatch.message_fields import plainly
-from labwatch.source import Line, Source
+from labwatch.source.lines import Line, Source
 
 
 def lost_replies(source: Source, handler: str) -> Iterator[tuple[Line, str]]:

@@ -10,10 +10,10 @@ from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
 from labwatch.causes.common import at, describe_fields
+from labwatch.causes.lab3.request_numbers import ask_about_number_0, looks_repeated
 from labwatch.causes.pointers import see
-from labwatch.causes.request_numbers import ask_about_number_0, looks_repeated
-from labwatch.service_index import Entry, ServiceIndex, fields_of
-from labwatch.source import Line
+from labwatch.source.lines import Line
+from labwatch.views.service_index import Entry, ServiceIndex, fields_of
 from raft._harness.differences import short_repr
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labwatch import code_patterns
 from labwatch.causes.common import answered_at, at, where
 from labwatch.message_fields import FIGURE, SPELT
-from labwatch.trial_index import TrialIndex
+from labwatch.source import code_patterns
+from labwatch.views.trial_index import TrialIndex
 
 
 def wrong_return_value(trial: TrialIndex) -> Iterator[str]:

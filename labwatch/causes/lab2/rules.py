@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from labwatch.causes import pointers
 from labwatch.causes.common import answered_at, first_message
-from labwatch.causes.elections import claims_to_lead, leader_without_votes
-from labwatch.causes.interface import start_on_a_follower
-from labwatch.causes.leaders import kept_leading, obeyed_older_leader
-from labwatch.causes.replication import committed_too_early, removed_accepted_entries
+from labwatch.causes.lab2.elections import claims_to_lead, leader_without_votes
+from labwatch.causes.lab2.interface import start_on_a_follower
+from labwatch.causes.lab2.leaders import kept_leading, obeyed_older_leader
+from labwatch.causes.lab2.replication import committed_too_early, removed_accepted_entries
 from labwatch.raft_rules import Broken
-from labwatch.trial_index import Call, TrialIndex
+from labwatch.views.trial_index import Call, TrialIndex
 
 
 def broken_rule(trial: TrialIndex) -> Iterator[str]:

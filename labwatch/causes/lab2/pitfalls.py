@@ -1,15 +1,15 @@
-"""Diagnoses of Python pitfalls: patterns in the source (labwatch.code_patterns) that had an effect in the trial."""
+"""Diagnoses of Python pitfalls: patterns in the source (labwatch.source.code_patterns) that had an effect in the trial."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
 
-from labwatch import code_patterns
 from labwatch.causes.common import ELECTION_TIMEOUT, at, named
-from labwatch.causes.leaders import intervals
+from labwatch.causes.lab2.leaders import intervals
 from labwatch.message_fields import kind_of
-from labwatch.trial_index import HANDLERS, Call, TrialIndex
+from labwatch.source import code_patterns
+from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 MIN_LONG_WAIT = 5.0  # s
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from labwatch.causes import pointers
 from labwatch.causes.common import where
-from labwatch.code_places import describe
-from labwatch.trial_index import TrialIndex
+from labwatch.source.code_places import describe
+from labwatch.views.trial_index import TrialIndex
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
 END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")

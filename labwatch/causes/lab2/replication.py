@@ -8,13 +8,13 @@ import statistics
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from labwatch import code_patterns
 from labwatch import journal as j
 from labwatch.causes import pointers
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
-from labwatch.causes.interface import wrong_first_index
-from labwatch.causes.leaders import obeyed_older_leader
-from labwatch.trial_index import Call, TrialIndex
+from labwatch.causes.lab2.interface import wrong_first_index
+from labwatch.causes.lab2.leaders import obeyed_older_leader
+from labwatch.source import code_patterns
+from labwatch.views.trial_index import Call, TrialIndex
 from raft._harness.differences import short_repr
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved

@@ -6,10 +6,10 @@ import bisect
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labwatch import code_patterns
 from labwatch.causes.common import REACTION_TIME, at
-from labwatch.causes.leaders import intervals
-from labwatch.trial_index import HANDLERS, Call, TrialIndex
+from labwatch.causes.lab2.leaders import intervals
+from labwatch.source import code_patterns
+from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from labwatch import journal as j
 from labwatch.causes import pointers
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, at, by_link
-from labwatch.trial_index import HANDLERS, Call, TrialIndex
+from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 
 def no_heartbeats(trial: TrialIndex) -> Iterator[str]:

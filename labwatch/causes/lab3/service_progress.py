@@ -12,13 +12,13 @@ from pathlib import Path
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labwatch import code_patterns
 from labwatch.causes.common import at, describe_fields, named, where
 from labwatch.causes.pointers import see, way_to_call
-from labwatch.code_places import describe
-from labwatch.service_index import Entry, ServiceIndex, fields_of
-from labwatch.source import Line
-from labwatch.trial_index import TrialIndex
+from labwatch.source import code_patterns
+from labwatch.source.code_places import describe
+from labwatch.source.lines import Line
+from labwatch.views.service_index import Entry, ServiceIndex, fields_of
+from labwatch.views.trial_index import TrialIndex
 from raft._harness.threads import ThreadFacts
 
 HANG_FAILURES = ("has not returned", "did not complete", "took longer than")

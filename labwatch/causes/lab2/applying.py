@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from labwatch import journal as j
 from labwatch.causes import pointers
 from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
-from labwatch.source import Line
-from labwatch.trial_index import Call, Server, TrialIndex
+from labwatch.source.lines import Line
+from labwatch.views.trial_index import Call, Server, TrialIndex
 from raft._harness.differences import short_repr
 
 

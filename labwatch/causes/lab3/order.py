@@ -6,21 +6,12 @@ not blamed.
 
 from __future__ import annotations
 
-from labwatch.causes import (
-    applying,
-    elections,
-    interface,
-    lab2,
-    leaders,
-    persistence,
-    replication,
-    rules,
-    service_progress,
-    service_results,
-)
 from labwatch.causes.common import first_message
-from labwatch.service_index import ServiceIndex
-from labwatch.trial_index import ServiceEvidence, TrialIndex
+from labwatch.causes.lab2 import applying, elections, interface, leaders, persistence, replication, rules
+from labwatch.causes.lab2 import order as lab2
+from labwatch.causes.lab3 import service_progress, service_results
+from labwatch.views.service_index import ServiceIndex
+from labwatch.views.trial_index import ServiceEvidence, TrialIndex
 
 RAFT_FAULTS: lab2.Diagnoses = (
     replication.next_index_below_1,

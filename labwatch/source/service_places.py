@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import ast
 
-from labwatch.call_graph import CallGraph
-from labwatch.source import Line, Source
+from labwatch.source.call_graph import CallGraph
+from labwatch.source.lines import Line, Source
 
 
 class ServicePlaces(CallGraph):

@@ -1,4 +1,4 @@
-"""An index of a trial's journal, for diagnoses (labwatch.causes) and time lines (labwatch.text_timeline).
+"""An index of a trial's journal, for diagnoses (labwatch.causes) and time lines (labwatch.views.text_timeline).
 
     trial = TrialIndex(Evidence(journal, source, ...))
 
@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any
 
 from labrpc import Loss
 from labwatch import journal as j
-from labwatch.code_places import Places
 from labwatch.message_fields import Fields, Message, kind_of
 from labwatch.raft_rules import Broken
-from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
+from labwatch.source.code_places import Places
+from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall

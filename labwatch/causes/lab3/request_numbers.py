@@ -10,7 +10,7 @@ from typing import Any
 from kvraft._harness.operation import Operation
 from labwatch.causes.common import describe_fields
 from labwatch.causes.pointers import see
-from labwatch.service_index import ServiceIndex, fields_of
+from labwatch.views.service_index import ServiceIndex, fields_of
 
 KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
 

@@ -1,0 +1,1 @@
+"""The diagnoses of a Raft. `order` lists them."""

@@ -1,0 +1,1 @@
+"""Facts from a solution's source, found without running it."""

@@ -1,0 +1,1 @@
+"""Views of a journal: indexes for diagnoses, and its events in words."""
