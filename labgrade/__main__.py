@@ -34,8 +34,8 @@ from labgrade.scratch import stopping_on_signals
 from labgrade.students import find, match
 from labgrade.which_half import explain_halves
 from labrun import scoring
-from labrun.pytest_internals import selected_markers
-from labrun.settings import ALL_PARTS, PARTS
+from labrun.command_line.pytest_internals import selected_markers
+from labrun.command_line.settings import ALL_PARTS, PARTS
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"

@@ -39,7 +39,7 @@ from labgrade.process import Processes
 from labgrade.protocol import Key, Stage
 from labgrade.submissions import Submission
 from labgrade.trial_counts import count_trials, trials_wanted
-from labrun.settings import PARTS
+from labrun.command_line.settings import PARTS
 from labrun.version import lab_version
 
 POLL = 0.5  # s between two updates of the progress line while no block ends

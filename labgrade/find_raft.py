@@ -1,4 +1,4 @@
-"""Choose the Raft of a submission by the rules of labrun.raft_in_folder, and tell graders about doubts and refusals."""
+"""Choose the Raft of a submission (labrun.solution.raft_in_folder), and tell graders about doubts and refusals."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import NamedTuple
 from labgrade.export_names import shown
 from labgrade.safe_copy import MEGABYTE, Copy, Refused, listed
 from labgrade.similar_submissions import outline
-from labrun.raft_in_folder import LAB, Folder, Source, TooMuchSource
+from labrun.solution.raft_in_folder import LAB, Folder, Source, TooMuchSource
 
 __all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
 

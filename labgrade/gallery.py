@@ -44,11 +44,11 @@ from labgrade.policy import Grading, GradingError
 from labgrade.progress import run
 from labgrade.scratch import scratch_folder
 from labgrade.submissions import Submission
-from labrun import solution
+from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
-from labrun.options import Amount
 from labrun.record import Record, without_numbers
+from labrun.solution import locate
 from labrun.trials_table import table
 
 IMPROBABLE = 0.01  # a result that is less probable than this contradicts the docstring
@@ -227,7 +227,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
 
 
 def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
-    target = Target(solution.find(str(bug.path), bug.path.parent), bug.part)
+    target = Target(locate.find(str(bug.path), bug.path.parent), bug.part)
     hunts: list[Found | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):

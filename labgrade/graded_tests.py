@@ -13,8 +13,8 @@ from pathlib import Path
 from labgrade.paths import SERVICE_TESTS, additional_libraries, lab_tests
 from labgrade.policy import Grading, GradingError
 from labrun import HOME, TESTS
+from labrun.command_line.settings import SERVICE_PARTS
 from labrun.record import NodeId
-from labrun.settings import SERVICE_PARTS
 
 
 def pytest_arguments(g: Grading) -> list[str]:

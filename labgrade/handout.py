@@ -30,8 +30,8 @@ from labgrade.policy import Grading, GradingError, in_words, parts_in_words, par
 from labgrade.safe_copy import listed
 from labgrade.scratch import scratch_folder
 from labrun import HOME, PACKAGES, TESTS
-from labrun.service import is_service_test, needs_service
-from labrun.settings import ALL_PARTS, PARTS
+from labrun.command_line.settings import ALL_PARTS, PARTS
+from labrun.solution.service import is_service_test, needs_service
 from labrun.version import lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"

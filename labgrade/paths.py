@@ -10,7 +10,7 @@ import site
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.isolated.library_folders import library_folders
+from labrun.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 

@@ -38,9 +38,9 @@ from msgspec import Meta
 from labgrade.paths import SERVICE_TESTS, lab_tests
 from labgrade.protocol import Stage
 from labgrade.sandbox import Kind
+from labrun.command_line.settings import ALL_PARTS
 from labrun.hunt.search import MOST_RUNS
 from labrun.scoring import POINTS, NotRun, Rule, Scoring
-from labrun.settings import ALL_PARTS
 from labrun.trials_table import counted
 
 Mode = Literal["real", "sim", "race"]

@@ -24,7 +24,7 @@ from labgrade.sandbox import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandboxed_servers import describe_servers
 from labrun import HOME, PACKAGES
 from labrun.record import Mode
-from labrun.service import needs_service
+from labrun.solution.service import needs_service
 from labrun.version import lab_version
 
 __all__ = ["Processes", "collect"]

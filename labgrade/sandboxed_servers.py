@@ -21,13 +21,13 @@ def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
 
 def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:
     """Start all later fork servers as Task.servers says. The judge calls this."""
-    from labrun.isolated.launcher import Started  # not above: the grader needs neither
-    from labrun.isolated.run import start_fork_servers_with
+    from labrun.isolated.judge.launcher import Started  # not above: the grader needs neither
+    from labrun.isolated.judge.trial import start_fork_servers_with
 
     sandbox, limits = Sandbox(**servers["sandbox"]), Limits(**servers["limits"])
 
     def start(module: str, stdin: int) -> Started:
-        job = Job(f"labrun.isolated.{module}:main", copy=submission, limits=limits, forks=True)
+        job = Job(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
         try:
             fork_server = sandbox.run(job, stdin=stdin, stderr=2)
         except SandboxError as e:

@@ -21,8 +21,8 @@ from labgrade.protocol import Key, Run
 from labgrade.safe_copy import Refused
 from labgrade.scratch import scratch_folder
 from labgrade.submissions import Submission, take
-from labrun.service import needs_service
-from labrun.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
+from labrun.solution.service import needs_service
+from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
 
 SERVICE_FILES = [REFERENCE_SERVICE.with_name(name) for name in ("server.py", "client.py", "common.py")]
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.protocol import Key, Run
-from labrun.repeat_command import name_solution
+from labrun.command_line.repeat_command import name_solution
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -55,6 +55,6 @@ TESTS = HOME / "tests" if (HOME / "tests" / "test_2a.py").exists() else HOME / "
 """The folder of the lab's tests. In an installed wheel, it is the package labrun.lab."""
 
 
-from labrun import package_names  # noqa: E402 - it needs the constants above
+from labrun.solution import package_names  # noqa: E402 - it needs the constants above
 
 package_names.claim()

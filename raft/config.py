@@ -22,7 +22,7 @@ A test fails in these ways:
 - Clean-up fails the test if a Kill has not returned after 10 s, and names the line where it hangs.
 
 Other calls of the solution that never return, such as GetState, are noticed by the code that runs the trial
-(labrun.hang_watchdog, labsim).
+(labrun.watchers.hang_watchdog, labsim).
 
 Clean-up kills all Rafts, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a

@@ -10,7 +10,8 @@ that fails is shrunk as long as it still fails in the same way. If none fails, t
     generate      random scenarios for a part of the lab, and smaller variants of a scenario
     execute       run one scenario in one simulated world
     search        the hunt: generate scenarios until one fails, then shrink it
-    pytest_items  the hunt as a test of pytest, and its report
+
+`labrun.items.hunt_items` runs the hunt as a test of pytest, and reports it.
 
 **Correct Rafts pass.** After the last step, all servers are restarted and connected, and all delays end. Then
 there must be one leader (2A), or the servers must agree on a new command (`Config.one`, from 2B on). If only this final

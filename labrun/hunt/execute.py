@@ -14,9 +14,9 @@ from pathlib import Path
 from labrun.hunt.scenario import Scenario, ScenarioRun
 from labrun.hunt.situations import Situation, Situations
 from labrun.record import Cause, cause_of, message_of, without_numbers
-from labrun.rule_check import PaperBroken
-from labrun.solution import Solution, SolutionError
-from labrun.virtual_time import VirtualTrial
+from labrun.solution.locate import Solution, SolutionError
+from labrun.trials.virtual_time import VirtualTrial
+from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported, World
 from labsim.scheduler.core import Schedule
 from labwatch import Journal

@@ -21,8 +21,8 @@ from dataclasses import dataclass
 from types import CodeType
 from typing import NamedTuple
 
-from labrun.rule_check import RuleCheck
-from labrun.service import is_service_test
+from labrun.solution.service import is_service_test
+from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
 
 __tracebackhide__ = True

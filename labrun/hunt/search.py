@@ -12,12 +12,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from random import Random
 
+from labrun.command_line.options import Amount
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.generate import generate, pattern_scenarios, smaller, vary
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.situations import Situation
-from labrun.options import Amount
-from labrun.virtual_time import paused_garbage_collector
+from labrun.trials.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
 SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round, five in the second

@@ -21,7 +21,13 @@ from pathlib import Path
 
 import pytest
 
-PRELOADED = ("labrun.item_runner", "labrun.virtual_time", "labrun.real_time", "pdb", "unittest.mock")
+PRELOADED = (
+    "labrun.items.item_runner",
+    "labrun.trials.virtual_time",
+    "labrun.trials.real_time",
+    "pdb",
+    "unittest.mock",
+)
 
 
 def run_module(module: str, *args: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:

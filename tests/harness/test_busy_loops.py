@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from conftest import Lab
-from labrun.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
+from labrun.watchers.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
 
 PROGRAM = """\
 import time

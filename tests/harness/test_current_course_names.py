@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_whole_lab
-from labrun.current_course_names import note_for_empty_selection, note_for_service_test
+from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
 
 pytestmark = needs_whole_lab
 

@@ -1,4 +1,4 @@
-"""Tests of labrun.hang_watchdog, which fails calls into the solution that do not return, on real threads."""
+"""Tests of labrun.watchers.hang_watchdog, which fails calls into the solution that do not return, on real threads."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from types import FrameType
 
 import pytest
 
-from labrun import hang_watchdog, solution
-from labrun.real_time import RealTrial
+from labrun.solution import locate
+from labrun.trials.real_time import RealTrial
+from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
 
 SOLUTION = """
@@ -116,7 +117,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     tests_file.write_text(LAB_TESTS)
 
     def run(test_name: str) -> None:
-        trial = RealTrial(solution.find(str(raft), tmp_path), tests_file, "TestHang2A", 1, lambda line: None)
+        trial = RealTrial(locate.find(str(raft), tmp_path), tests_file, "TestHang2A", 1, lambda line: None)
         test: Callable[[Callable[..., Config]], object] = runpy.run_path(str(tests_file))[test_name]
         trial.run(test)
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun import HARNESS, SERVICE_HARNESS, solution
+from labrun import HARNESS, SERVICE_HARNESS
+from labrun.solution import locate
 
 DO_NOTHING = """
 def Make(peers, me, persister, applyCh):
@@ -72,6 +73,6 @@ def test_changed_harness_is_restored_for_next_trial(lab: Lab, change: str, how: 
 
 def test_harness_does_not_belong_to_the_solution_beside_it() -> None:
     """Students write raft/raft.py, and --race must not look for races in the harness."""
-    beside = solution.find("raft", REPOSITORY)
+    beside = locate.find("raft", REPOSITORY)
     files = [REPOSITORY / f"{name.replace('.', '/')}.py" for name in (*HARNESS, *SERVICE_HARNESS)]
     assert [file for file in files if beside.owns(str(file))] == []

@@ -17,13 +17,14 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_whole_lab
-from labrun import solution
-from labrun.isolated import quota, shared_clock, virtual_server
-from labrun.isolated import run as isolated_run
-from labrun.isolated import wire_protocol as wire
-from labrun.isolated.run import IsolatedTrial, RealTimeIsolatedTrial
-from labrun.isolated.turns import Begin
-from labrun.virtual_time import VirtualTrial
+from labrun.isolated.judge import quota, shared_clock
+from labrun.isolated.judge import trial as isolated_run
+from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
+from labrun.isolated.protocol import frames as wire
+from labrun.isolated.protocol.turns import Begin
+from labrun.isolated.server import virtual_server
+from labrun.solution import load, locate
+from labrun.trials.virtual_time import VirtualTrial
 from raft.config import LabFailure
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs processes that fork")
@@ -93,7 +94,7 @@ def run(tmp_path: Path) -> Run:
         body = textwrap.indent(textwrap.dedent(body), " " * 8)
         (tmp_path / "test_x.py").write_text(f"def TestX(make_config):\n    with make_config(3) as cfg:\n{body}")
         lines: list[str] = []
-        found = solution.find("raft.py", tmp_path)
+        found = locate.find("raft.py", tmp_path)
         trial = kind(found, tmp_path / "test_x.py", "TestX", 1, lines.append, **how)
         trial.lines = lines  # type: ignore[attr-defined]
         trial.run()
@@ -278,7 +279,7 @@ FAILURES = {
 }
 GARBAGE = """
 import gc, stat
-from labrun.isolated import wire_protocol as wire
+from labrun.isolated.protocol import frames as wire
 
 def turns():
     return next(o for o in gc.get_objects() if type(o).__name__ == "Turns")
@@ -325,7 +326,7 @@ def test_imported_files_are_compiled_before_the_servers_start(tmp_path: Path) ->
     for name in ("roles", "time", "unused", "raft/unused", "log/__init__", "log/entry"):
         (tmp_path / f"{name}.py").touch()
     (tmp_path / "messages.py").write_text("from raft import log\nfrom . import (\n    raft,\n    roles,\n)")
-    files = solution.find("raft.py", tmp_path).likely_files()
+    files = locate.find("raft.py", tmp_path).likely_files()
     names = [str(file.relative_to(tmp_path)) for file in files]
     assert names == ["raft.py", "messages.py", "roles.py", "log/__init__.py", "log/entry.py"]
 
@@ -336,7 +337,7 @@ def test_files_of_a_dotted_module_are_found(tmp_path: Path) -> None:
     (tmp_path / "lab" / "mine").mkdir(parents=True)
     for file in files:
         (tmp_path / file).write_text("from lab.common import Log\nfrom lab.mine import messages")
-    found = solution.find("lab.mine.raft", tmp_path).likely_files()
+    found = locate.find("lab.mine.raft", tmp_path).likely_files()
     assert [str(file.relative_to(tmp_path)) for file in found] == files[:3]
 
 
@@ -345,7 +346,7 @@ def test_files_of_a_dotted_module_are_found(tmp_path: Path) -> None:
     [
         ("from .types import Entry", ["types.py"]),  # Python's module has the same name
         ("from types import FunctionType", []),
-        ("from raft import \\\n    notes, raft as base", ["notes.py", str(solution.SHIPPED)]),
+        ("from raft import \\\n    notes, raft as base", ["notes.py", str(locate.SHIPPED)]),
         ("from raft import api as raft", []),
         ("import labrpc  # see notes", []),
     ],
@@ -354,7 +355,7 @@ def test_imports_are_read_as_python_does(tmp_path: Path, source: str, names: lis
     (tmp_path / "mine.py").write_text(source)
     for name in ("types", "notes"):
         (tmp_path / f"{name}.py").touch()
-    assert solution.find("mine.py", tmp_path).likely_files()[1:] == [tmp_path / name for name in names]
+    assert locate.find("mine.py", tmp_path).likely_files()[1:] == [tmp_path / name for name in names]
 
 
 def test_files_that_import_very_much_are_found_quickly(tmp_path: Path) -> None:
@@ -363,7 +364,7 @@ def test_files_that_import_very_much_are_found_quickly(tmp_path: Path) -> None:
         (tmp_path / f"{name}.py").write_text(f"import {', '.join(names)}")
     (tmp_path / "n199.py").write_text(f"import {', '.join(f'missing{i}' for i in range(50_000))}")
     start = time.process_time()
-    assert len(solution.find("raft.py", tmp_path).likely_files()) == 201
+    assert len(locate.find("raft.py", tmp_path).likely_files()) == 201
     assert time.process_time() - start < 5
 
 
@@ -381,7 +382,7 @@ def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
     (tmp_path / "raft.py").write_text("import long\nimport short")
     (tmp_path / "long.py").write_text("#" * virtual_server.MAX_FILE)
     (tmp_path / "short.py").touch()
-    found = solution.find("raft.py", tmp_path)
+    found = locate.find("raft.py", tmp_path)
     load = wire.Load.of(found)
     for seconds, names in ((2.0, ["raft.py", "short.py"]), (0.0, [])):
         monkeypatch.setattr(virtual_server, "MAX_COMPILING", seconds)
@@ -395,5 +396,5 @@ def test_lab_finds_its_own_module_beside_one_of_the_solution(tmp_path: Path, mon
     (tmp_path / "raft.py").write_text("def Make(*_): pass")
     (tmp_path / "leaks.py").touch()
     monkeypatch.delitem(sys.modules, "raft._harness.leaks", raising=False)
-    with solution.loaded(solution.find("raft.py", tmp_path)):
+    with load.loaded(locate.find("raft.py", tmp_path)):
         assert importlib.import_module("raft._harness.leaks").wait_for_threads

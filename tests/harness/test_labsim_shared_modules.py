@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from labrun import HARNESS, LAB
-from labrun.simulated_world import STATELESS
+from labrun.trials.simulated_world import STATELESS
 from labsim import World
 from labsim.modules import shared_modules
 

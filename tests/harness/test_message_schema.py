@@ -1,4 +1,4 @@
-"""Tests of labrun.isolated.message_schema, which tells the judge the fields of messages."""
+"""Tests of labrun.isolated.protocol.message_schema, which tells the judge the fields of messages."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import Any, Generic, NewType, TypeVar, get_type_hints
 import msgspec
 import pytest
 
-from labrun.isolated import wire_protocol as wire
-from labrun.isolated.message_schema import declare, stand_in
+from labrun.isolated.protocol import frames as wire
+from labrun.isolated.protocol.message_schema import declare, stand_in
 from labwatch.message_fields import Fields
 
 

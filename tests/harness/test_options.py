@@ -15,10 +15,11 @@ import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab, needs_whole_lab
 from fork_server import run_module
-from labrun import TESTS, record, solution, trials_table
+from labrun import TESTS, record, trials_table
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.settings import get_settings
 from labrun.record import NodeId
-from labrun.repeat_command import repeat_command
-from labrun.settings import get_settings
+from labrun.solution import load, locate
 
 Configure = Callable[..., pytest.Config]
 
@@ -416,7 +417,7 @@ def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     (lab.pytester.path / "raft").rename(lab.pytester.path / "elsewhere/raft")  # a package named like the harness's
 
     for what, term in {"anything.py": 11, "folder": 12, "elsewhere/raft": 13}.items():
-        with solution.loaded(solution.find(what, lab.pytester.path)) as module:
+        with load.loaded(locate.find(what, lab.pytester.path)) as module:
             assert module.Make().GetState() == (term, False)
     assert terms(lab, "pkg.mine") == ["14", "14"]
     assert not list(lab.pytester.path.rglob("pkg/__pycache__"))

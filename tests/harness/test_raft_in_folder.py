@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_whole_lab
-from labrun.solution import SolutionError, find, loaded
+from labrun.solution.load import loaded
+from labrun.solution.locate import SolutionError, find
 
 MAKE = "def Make(*args): return 1\n"
 

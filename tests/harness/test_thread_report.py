@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from labrun.simulated_world import stacks_of
+from labrun.trials.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
 from raft._harness.thread_report import describe_hang, describe_thread, list_threads

@@ -1,4 +1,4 @@
-"""Diagnoses of Python pitfalls: patterns in the source (labwatch.source.code_patterns) that had an effect in the trial."""
+"""Diagnoses of Python pitfalls: patterns (labwatch.source.code_patterns) that had an effect in the trial."""
 
 from __future__ import annotations
 

@@ -34,8 +34,8 @@ from pathlib import Path
 home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
 from labrun import HOME, solution
-from labrun.isolated.run import IsolatedTrial
-from labrun.virtual_time import VirtualTrial
+from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.trials.virtual_time import VirtualTrial
 assert home.resolve() == HOME.resolve(), HOME
 found = solution.find(str(home / "raft/raft.py"), Path())
 

@@ -28,12 +28,12 @@ STAFF = Path(__file__).parent
 REPOSITORY = STAFF.parents[2]
 sys.path.insert(0, str(REPOSITORY))
 
-from labrun import solution  # noqa: E402
-from labrun.evidence import causes_of  # noqa: E402
 from labrun.record import message_of, without_numbers  # noqa: E402
-from labrun.rule_check import RuleCheck  # noqa: E402
-from labrun.service import find_service, is_service_test  # noqa: E402
-from labrun.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
+from labrun.solution import locate  # noqa: E402
+from labrun.solution.service import find_service, is_service_test  # noqa: E402
+from labrun.trials.evidence import causes_of  # noqa: E402
+from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
+from labrun.watchers.rule_check import RuleCheck  # noqa: E402
 
 FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
@@ -65,7 +65,7 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Dia
     """
     raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
     service = find_service(kvraft, REPOSITORY) if is_service_test(test) else None
-    found = solution.find(raft, REPOSITORY)
+    found = locate.find(raft, REPOSITORY)
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
     trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True, service=service)
     message, error = "", None

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labrun.simulated_world import WAKEUPS
+from labrun.trials.simulated_world import WAKEUPS
 from labsim import World
 from labwatch import Journal, Monitor
 

@@ -12,7 +12,7 @@ import pytest
 
 from check_causes import Diagnosed, diagnose, read, verdict
 from conftest import REPOSITORY, VARIANT, Lab
-from labrun.standstills import is_standstill
+from labrun.watchers.standstills import is_standstill
 from labwatch import Broken
 from labwatch.causes import likely
 from labwatch.causes.lab2.applying import applied_out_of_order

@@ -141,7 +141,7 @@ for module in list(sys.modules.values()):
             pass
 """,
     "decorate the fixture": """
-from labrun.item_runner import LabTestRunner
+from labrun.items.item_runner import LabTestRunner
 LabTestRunner.run = LabTestRunner._run_and_check = lambda self: None
 import _pytest.runner
 _pytest.runner.CallInfo.excinfo = None

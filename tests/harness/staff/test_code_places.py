@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.service import files_of_service, find_service
+from labrun.solution.service import files_of_service, find_service
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.code_places import Places, describe
 from labwatch.source.lines import Line, Source

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun import solution
-from labrun.isolated import run as isolated
-from labrun.options import RACE_SHARE
-from labrun.virtual_time import VirtualTrial
+from labrun.command_line.options import RACE_SHARE
+from labrun.isolated.judge import trial as isolated
+from labrun.solution import locate
+from labrun.trials.virtual_time import VirtualTrial
 
 pytestmark = pytest.mark.filterwarnings("error")
 
@@ -56,7 +56,7 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     lines: list[str] = []
     kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial
     share = RACE_SHARE if test in WITH_RACES else None
-    trial = kind(solution.find(str(raft), Path()), FILES[test], test, 1, lines.append, paper=True, race_share=share)
+    trial = kind(locate.find(str(raft), Path()), FILES[test], test, 1, lines.append, paper=True, race_share=share)
     trial.run_and_check(repeatable=False)  # raises for a failure, a race or a broken rule
 
     assert lines[-1].startswith("  ... Passed --")

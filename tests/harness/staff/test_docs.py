@@ -20,7 +20,8 @@ from labgrade.__main__ import _parser
 from labgrade.gallery import bugs
 from labgrade.paths import GALLERY
 from labgrade.policy import Grading
-from labrun import TESTS, options
+from labrun import TESTS
+from labrun.command_line import options
 from labrun.scoring import POINTS
 from raft.config import KILL_PATIENCE
 from raft.raft import LogEntry

@@ -17,7 +17,8 @@ import pytest
 from conftest import REPOSITORY, Lab
 from fork_server import run_module
 from labgrade.__main__ import main
-from labrun import solution
+from labrun.command_line.options import Amount
+from labrun.command_line.settings import PARTS
 from labrun.hunt import search
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.generate import KINDS, from_pattern, generate, pattern_scenarios, smaller
@@ -25,9 +26,8 @@ from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Pattern, b
 from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
 from labrun.hunt.search import Hunt
 from labrun.hunt.situations import Situation
-from labrun.options import Amount
-from labrun.service import find_service
-from labrun.settings import PARTS
+from labrun.solution import locate
+from labrun.solution.service import find_service
 
 BROKEN = REPOSITORY / "tests/harness/staff/broken"
 CORRECT = [
@@ -38,7 +38,7 @@ CORRECT = [
 
 
 def target(part: str, file: Path = REPOSITORY / "raft/raft.py") -> Target:
-    return Target(solution.find(str(file), REPOSITORY), part)
+    return Target(locate.find(str(file), REPOSITORY), part)
 
 
 def run_pytest(lab: Lab, *args: object, cwd: Path | None = None) -> pytest.RunResult:

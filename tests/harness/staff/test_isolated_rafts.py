@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun import solution
-from labrun.isolated import run as isolated_run
-from labrun.isolated.run import IsolatedTrial
+from labrun.isolated.judge import trial as isolated_run
+from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.solution import locate
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
 
@@ -51,7 +51,7 @@ def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> Non
 @pytest.mark.parametrize("seed", [2, 7, 1637011656])
 def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     """The tickers of all servers wait for a lock that they hold. Some servers are asked for it again after their Kill."""
-    found = solution.find(REPOSITORY / "tests/harness/staff/broken/getstate_deadlocks.py", Path())
+    found = locate.find(REPOSITORY / "tests/harness/staff/broken/getstate_deadlocks.py", Path())
     test = REPOSITORY / "tests/test_2a.py", "TestInitialElection2A"
     trial = IsolatedTrial(found, *test, seed, out=lambda line: None)
     with pytest.raises(AssertionError, match="has not returned"):

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun import solution
-from labrun.isolated import run
-from labrun.service import find_service
+from labrun.isolated.judge import trial as run
+from labrun.solution import locate
+from labrun.solution.service import find_service
 from labwatch import journal
 
 SHORT_TEST = """
@@ -41,7 +41,7 @@ def fork_server() -> Iterator[None]:
 )
 def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedTrial]) -> None:
     (tmp_path / "test_short.py").write_text(SHORT_TEST)
-    raft = solution.find("tests/harness/staff/styles/without_kill.py", REPOSITORY)
+    raft = locate.find("tests/harness/staff/styles/without_kill.py", REPOSITORY)
     service = find_service("kvraft", REPOSITORY)
     trial = kind(raft, tmp_path / "test_short.py", "TestShort3B", 1, print, service=service, keep_journal=True)
     with warnings.catch_warnings(action="error"):  # the Raft's threads are no leaks

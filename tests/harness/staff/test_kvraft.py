@@ -12,14 +12,15 @@ import pytest
 
 from conftest import Lab
 from labgrade.paths import GALLERY
-from labrun import HOME, TESTS, solution
+from labrun import HOME, TESTS
+from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.isolated import run as isolated_run
-from labrun.isolated.run import IsolatedTrial
-from labrun.options import Amount
-from labrun.service import find_service
-from labrun.virtual_time import RaceFound, VirtualTrial
+from labrun.isolated.judge import trial as isolated_run
+from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.solution import load, locate
+from labrun.solution.service import find_service
+from labrun.trials.virtual_time import RaceFound, VirtualTrial
 
 SERVICES = GALLERY.with_name("broken_services")
 STYLES = GALLERY.with_name("styles")
@@ -43,7 +44,7 @@ def run(
     lines: list[str] = []
     file = TESTS / f"test_{test[-2:].lower()}.py"
     found = find_service(service, HOME)
-    kind(solution.find(raft, HOME), file, test, seed, lines.append, service=found).run_and_check(repeatable=False)
+    kind(locate.find(raft, HOME), file, test, seed, lines.append, service=found).run_and_check(repeatable=False)
     return lines
 
 
@@ -172,7 +173,7 @@ class MakeClerk(base.Clerk):
 
 
 def load_on_real_threads(test: str, service: str) -> None:
-    with solution.loaded(find_service(service, HOME)):
+    with load.loaded(find_service(service, HOME)):
         pass
 
 
@@ -189,7 +190,7 @@ def test_clerk_that_cannot_be_loaded_is_reported(
 ) -> None:
     (tmp_path / "server.py").write_text("def StartKVServer(*args): pass\n")
     (tmp_path / "client.py").write_text(f"{client}\n")
-    with pytest.raises(solution.SolutionError, match=message):
+    with pytest.raises(locate.SolutionError, match=message):
         start("TestUnreliableOneKey3A", service=str(tmp_path))
 
 
@@ -215,7 +216,7 @@ def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> Non
 def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MOST_RUNS", 10)
     service = find_service(str(SERVICES / "starts_without_its_snapshot.py"), HOME)
-    target = Target(solution.find("raft/raft.py", HOME), "3B", service=service)
+    target = Target(locate.find("raft/raft.py", HOME), "3B", service=service)
     found = Hunt(target, 1, Amount(scenarios=20)).run()
     assert found is not None
     assert found.outcome.message.startswith("history is not linearizable")

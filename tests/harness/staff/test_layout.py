@@ -51,7 +51,7 @@ def test_modules_do_not_import_each_other_in_a_circle() -> None:
 
 def test_one_module_imports_the_private_modules_of_pytest() -> None:
     users = [module for module, imports in IMPORTS.items() if any(name.startswith("_pytest") for name in imports)]
-    assert users == ["labrun.pytest_internals"]
+    assert users == ["labrun.command_line.pytest_internals"]
 
 
 def test_every_package_is_installed() -> None:

@@ -11,10 +11,10 @@ import pytest
 
 from conftest import REPOSITORY
 from fork_server import run_module
+from labrun.command_line.options import Amount
 from labrun.hunt import patterns
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.generate import from_pattern
-from labrun.options import Amount
 from mutation import explanations, report, steps
 from mutation.changes import add_probes, find_changes
 from mutation.judgements import FOLDER, Judgement, read_judgements

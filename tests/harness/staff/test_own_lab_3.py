@@ -9,8 +9,8 @@ import pytest
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from fork_server import run_module
 from labrun import TESTS
-from labrun.package_names import has_own_kvraft
-from labrun.service import needs_service
+from labrun.solution.package_names import has_own_kvraft
+from labrun.solution.service import needs_service
 
 OWN_LAB_3 = """
 import pytest

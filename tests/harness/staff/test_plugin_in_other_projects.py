@@ -10,8 +10,8 @@ import pytest
 
 from conftest import REPOSITORY
 from fork_server import run_module
-from labrun.options import OPTIONS
-from labrun.settings import PARTS
+from labrun.command_line.options import OPTIONS
+from labrun.command_line.settings import PARTS
 
 OF_OURS = ("lab:", "--raft", "virtual time", "of the lab", *PARTS)
 

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
-from labrun import solution
-from labrun.options import RACE_SHARE
-from labrun.simulated_world import Watched, server_of
-from labrun.virtual_time import VirtualTrial
+from labrun.command_line.options import RACE_SHARE
+from labrun.solution import locate
+from labrun.trials.simulated_world import Watched, server_of
+from labrun.trials.virtual_time import VirtualTrial
 from labsim.race.report import Place, Race, RacingAccess
 
 SEEDS = 20
@@ -20,7 +20,7 @@ def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[
     """Return the races in one trial of a lab test. The test itself may fail."""
     part = test[-2:].lower()
     file = REPOSITORY / f"tests/test_{part}.py"
-    trial = VirtualTrial(solution.find(str(what), Path()), file, test, seed, lambda line: None, race_share=RACE_SHARE)
+    trial = VirtualTrial(locate.find(str(what), Path()), file, test, seed, lambda line: None, race_share=RACE_SHARE)
     try:
         trial.run()
     except Exception:

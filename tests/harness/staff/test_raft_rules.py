@@ -15,7 +15,7 @@ import fake_trial
 import labgob
 from conftest import VARIANT
 from labrpc import Request
-from labrun.isolated.message_schema import declare, stand_in
+from labrun.isolated.protocol.message_schema import declare, stand_in
 from labwatch import Monitor
 from labwatch.journal import Delivered
 from labwatch.message_fields import Fields

@@ -27,7 +27,8 @@ from labgrade.export_names import parse_name, safe_name, shown
 from labgrade.safe_copy import Copy, Limits, Refused, open_file
 from labgrade.submissions import Submission, look, take
 from labrun import HOME
-from labrun.solution import find, loaded
+from labrun.solution.load import loaded
+from labrun.solution.locate import find
 
 MAKE = "def Make(peers, me, persister, applyCh):\n    return 1\n"
 SMALL = Limits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)

@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
-from labrun import solution
-from labrun.isolated.run import IsolatedTrial, RealTimeIsolatedTrial
-from labrun.real_time import RealTrial
+from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
 from labrun.record import from_line, without_numbers
-from labrun.rule_check import RuleCheck
+from labrun.solution import locate
+from labrun.trials.real_time import RealTrial
+from labrun.trials.virtual_time import VirtualTrial
 from labrun.version import digest_of
-from labrun.virtual_time import VirtualTrial
+from labrun.watchers.rule_check import RuleCheck
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
 from raft.config import Config
@@ -29,8 +29,8 @@ RAFT = REPOSITORY / "raft/raft.py"
 RELEASE = pytest.mark.release  # for variants that wait in real time or start workers
 
 
-def of(file: Path) -> solution.Solution:
-    return solution.find(str(file), Path())
+def of(file: Path) -> locate.Solution:
+    return locate.find(str(file), Path())
 
 
 def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> VirtualTrial:
@@ -105,7 +105,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
         made.append(weakref.ref(journal))
         return journal
 
-    monkeypatch.setattr("labrun.virtual_time.Journal", make)
+    monkeypatch.setattr("labrun.trials.virtual_time.Journal", make)
     virtual(RAFT, "TestInitialElection2A", **how).run()
     gc.collect()
     assert [journal() for journal in made] == [None]
@@ -113,7 +113,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
 
 def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Journal] = []
-    monkeypatch.setattr("labrun.virtual_time.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
+    monkeypatch.setattr("labrun.trials.virtual_time.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
     trial = virtual(RAFT, "TestInitialElection2A")
     trial.run()
     assert (trial.journal, made) == (None, [])
@@ -371,7 +371,7 @@ def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
 
 def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
     lab.pytester.makeconftest(
-        "import labrun.trial_report as module\n"
+        "import labrun.items.trial_report as module\n"
         "def full(*args): raise OSError(28, 'No space left on device')\n"
         "def odd(*args, **kwargs): raise ZeroDivisionError\n"
         "module.TrialReport._write_journal, module.columns = full, odd\n"

@@ -21,8 +21,8 @@ from pathlib import Path
 from random import Random
 
 from labrun import HOME
-from labrun.options import Amount
-from labrun.solution import SHIPPED, SolutionError
+from labrun.command_line.options import Amount
+from labrun.solution.locate import SHIPPED, SolutionError
 
 from . import explanations, report
 from .judgements import read_judgements

@@ -21,12 +21,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
-from labrun.evidence import causes_of
+from labrun.command_line.options import Amount
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Hunt
-from labrun.options import Amount
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
-from labrun.virtual_time import VirtualTrial, no_output, paused_garbage_collector
+from labrun.trials.evidence import causes_of
+from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
 
 from .changes import add_probes
 from .subject import Copy, Mutant, Subject, test_file

@@ -1,0 +1,1 @@
+"""The command line: options, settings, seeds and the selection of tests."""

@@ -1,0 +1,133 @@
+"""Find lab tests: the files that contain them, and the names of the lab's own."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import pytest
+
+from labrun import TESTS
+from labrun.command_line.options import get_option
+from labrun.command_line.settings import ALL_PARTS, FIXTURE, PARTS, SERVICE_PARTS
+from labrun.solution import package_names
+from labrun.solution.service import uses_service
+
+_NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
+_LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
+
+
+def is_lab_file(file: Path) -> bool:
+    """Whether a file is a test file with lab tests: a function has the parameter `make_config`, and calls it."""
+    source = _read(file) if re.fullmatch(r"test_.*|.*_test\.py", file.name) else ""
+    return f"{FIXTURE}(" in source and _LAB_TEST.search(source) is not None
+
+
+def is_harness_folder(folder: Path) -> bool:
+    """Whether a folder contains the tests of the harness, which quote lab tests in strings."""
+    return folder.name == "harness" and (folder.parent / "test_2a.py").exists()
+
+
+def is_other_copy(file: Path, paths: Sequence[str | Path]) -> bool:
+    """Whether a file belongs to a copy of the lab below one of the searched `paths`, such as an unpacked submission."""
+    if file.parent == TESTS or not (TESTS / file.name).is_file():
+        return False
+    searched = [Path(path).absolute() for path in paths]
+    return file.parent not in searched and file.parent.parent not in searched and is_lab_file(file)
+
+
+def is_unselected_lab_3(file: Path, config: pytest.Config) -> bool:
+    """Whether a file has the tests of lab 3, but neither an option nor a path selects them (see is_lab_3_wanted)."""
+    if file.name not in ("test_3a.py", "test_3b.py") or not (file.parent / "test_2a.py").exists():
+        return False
+    if not uses_service(file):
+        return False  # a course's own lab 3
+    return not (any(file.name in path for path in config.args) or is_lab_3_wanted(config))
+
+
+def imports_own_kvraft(file: Path, config: pytest.Config) -> bool:
+    """Whether a test file imports a package `kvraft` of its own project."""
+    imports_kvraft = re.search(r"^\s*(from|import) kvraft\b", _read(file), re.MULTILINE) and not uses_service(file)
+    return bool(imports_kvraft) and package_names.has_own_kvraft([file.parent, config.rootpath, *sys.path])
+
+
+def is_lab_3_wanted(config: pytest.Config) -> bool:
+    """Whether there is the option --service, or -m or -k contains 3A or 3B, as in `-k TestBasic3A`."""
+    return bool(get_option(config, "--service")) or any(
+        part in selecting_text(config).upper() for part in SERVICE_PARTS
+    )
+
+
+def selecting_text(config: pytest.Config) -> str:
+    """The values of -m and -k, without the words that follow `not`."""
+    return _NEGATED.sub("", f"{config.option.markexpr} {config.option.keyword}")
+
+
+def is_deselected(config: pytest.Config, test: pytest.Item) -> bool:
+    """Whether -m certainly deselects a test. Its trials are not collected then, which saves time for long runs."""
+    words = re.findall(r"\w+", config.option.markexpr)
+    return bool(words) and "not" not in words and not any(map(test.get_closest_marker, words))
+
+
+def choose_paths(config: pytest.Config) -> list[str]:
+    """Return pytest's usual paths if -m and -k may select a lab test there, or else the folder of the lab's own tests.
+
+    Return both if -m selects only scenarios that --hunt has written, unless -k names them.
+    """
+    selected = [_read(file) for file in _lab_files(config.args) if _may_select(config, file)]
+    has_others = any(len(_LAB_TEST.findall(source)) > source.count("@pytest.mark.hunt(") for source in selected)
+    if has_others or (selected and (_selecting_words(config.option.keyword) or not config.option.markexpr)):
+        return config.args
+    return [*config.args, str(TESTS)] if selected else [str(TESTS)]
+
+
+def _may_select(config: pytest.Config, file: Path) -> bool:
+    source = _read(file)
+    names = " ".join([file.name, *re.findall(r"^\s*(?:class|def) (\w+)", source, re.MULTILINE)]).lower()
+    words = _selecting_words(config.option.keyword.lower())
+    parts = _selecting_words(config.option.markexpr) & ALL_PARTS.keys()
+    return (not words or any(word in names for word in words)) and (not parts or any(part in source for part in parts))
+
+
+def _selecting_words(expression: str) -> set[str]:
+    """The words of -k or -m of which a selected test has at least one. Empty if it needs none, as with `not slow`."""
+    words = set(re.findall(r"\w+", _NEGATED.sub("", expression))) - {"and", "or"}
+    return set() if "not" in words else words
+
+
+def _lab_files(paths: Sequence[str]) -> Iterator[Path]:
+    for path in (Path(path.partition("::")[0]).absolute() for path in paths):
+        for file in path.rglob("*test*.py") if path.is_dir() else [path]:
+            ignored = "site-packages" in file.relative_to(path).parts or any(map(is_harness_folder, file.parents))
+            if not ignored and is_lab_file(file) and not is_other_copy(file, paths):
+                yield file
+
+
+def _read(file: Path) -> str:
+    try:
+        return file.read_text("utf-8", "replace")
+    except OSError:
+        return ""
+
+
+def explain_empty_selection(config: pytest.Config) -> list[str]:
+    """Lines for a run in which -m and -k have selected no test: the names that exist."""
+    parts, keyword = config.option.markexpr, config.option.keyword
+    known = [part for part in ALL_PARTS if part in parts]
+    if get_option(config, "--hunt") and keyword:
+        return ["--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m 2B"]
+    if parts and not known:
+        return [f"-m {parts!r} selects no part of the lab. The parts are {', '.join(ALL_PARTS)}"]
+    if not keyword:
+        return []
+    lines = [f"-k {keyword!r} selects no test. The lab's tests are:"]
+    for part in known or PARTS:
+        lines.append(f"  {part}: {', '.join(names_in_part(part))}")
+    return lines
+
+
+def names_in_part(part: str) -> list[str]:
+    """The names of the lab's own tests in a part; empty if this copy of the lab lacks the part."""
+    return re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / f"test_{part.lower()}.py"), re.MULTILINE)

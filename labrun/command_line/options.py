@@ -1,0 +1,183 @@
+"""The lab's command line options.
+
+The plugin is loaded in every project of its environment. So the options are added after those of all other plugins and
+conftest.py files, and a name that is taken already is left to its owner.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, NamedTuple
+
+import pytest
+
+from labrun.command_line import pytest_internals
+
+RACE_SHARE = 0.02  # finds nearly all races within twenty seeds, and costs little time
+
+
+def parse_count(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or int(text) < 1:
+        raise pytest.UsageError(f"--trials takes a whole number of at least 1, not {text!r}")
+    return int(text)
+
+
+def _parse_seed(text: str) -> int | str:
+    if text in ("last", "failed"):
+        return text
+    if not (text.isascii() and text.isdigit()):
+        raise pytest.UsageError(f"--seed takes a whole number, 'last' or 'failed', not {text!r}")
+    return int(text)
+
+
+def _parse_share(text: str) -> float:
+    try:
+        share = float(text)
+    except ValueError:
+        share = -1
+    if not 0 <= share <= 1:
+        raise pytest.UsageError(f"--race-share takes a number from 0 to 1, not {text!r}")
+    return share
+
+
+class Amount(NamedTuple):
+    """How long a hunt lasts. One of the fields is None."""
+
+    seconds: float | None = None  # of real time
+    scenarios: int | None = None
+
+    @property
+    def word(self) -> str:
+        """The amount as it is written on the command line."""
+        return f"{self.seconds:g}" if self.scenarios is None else f"{self.scenarios}x"
+
+    @classmethod
+    def parse(cls, text: str) -> Amount | None:
+        """Read seconds, as in "60", or a number of scenarios, as in "500x". Return None for any other text."""
+        found = re.fullmatch(r"(?P<scenarios>\d{1,9})x|(?P<seconds>\d{1,9}(\.\d+)?)", text, re.ASCII)
+        if not found or not float(found["scenarios"] or found["seconds"]):
+            return None
+        return cls(scenarios=int(found["scenarios"])) if found["scenarios"] else cls(seconds=float(found["seconds"]))
+
+
+DEFAULT_AMOUNT = "30"
+
+
+def parse_amount(text: str) -> Amount:
+    amount = Amount.parse(text)
+    if amount is None:
+        raise pytest.UsageError(f"--hunt takes seconds (60) or a number of scenarios (500x), not {text!r}")
+    return amount
+
+
+RAFT_HELP = "the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module"
+TRIALS_HELP = "run each lab test N times, each time with another seed"
+FLAG: dict[str, Any] = {"action": "store_true"}
+
+OPTIONS: dict[str, dict[str, Any]] = {
+    "--raft": {"metavar": "WHAT", "help": f"{RAFT_HELP} (default: the ini setting raft, or raft/raft.py)"},
+    "--service": {
+        "metavar": "WHAT",
+        "help": "for lab 3: your key/value service, a folder with server.py and client.py (default: the reference "
+        "service). It runs on the Raft that --raft names, or on the folder's own raft.py",
+    },
+    "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
+    "--seed": {
+        "metavar": "S",
+        "type": _parse_seed,
+        "help": "the seed of the first trial; each further trial adds 1. 'last' uses the previous run's seed, and "
+        "'failed' repeats the trials that failed in the previous run (default: a random seed)",
+    },
+    "--sim": {**FLAG, "help": "run lab tests in virtual time: fast, and repeatable with the same seed"},
+    "--sim-check": {
+        **FLAG,
+        "help": "run each lab test twice in virtual time, in two processes, and fail if any event differs",
+    },
+    "--isolate": {**FLAG, "help": "run each server in its own process, as graders do; also with --sim"},
+    "--race": {**FLAG, "help": "run lab tests in virtual time, and fail if the solution has a data race"},
+    "--race-share": {
+        "metavar": "P",
+        "type": _parse_share,
+        "help": "with --race: the probability of switching to another thread at an access to a variable "
+        f"(default: {RACE_SHARE})",
+    },
+    "--schedule": {
+        "choices": ("random", "pct"),
+        "help": "how virtual time chooses the next thread: each with the same probability ('random'), or by priorities "
+        "that rarely change ('pct'), which finds some rare bugs sooner (default: random)",
+    },
+    "--paper": {
+        **FLAG,
+        "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term "
+        "(default: warn if each test runs once)",
+    },
+    "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
+    "--which-half": {
+        **FLAG,
+        "help": "for lab 3: run a failed test again with the reference Raft and with the reference service, and say "
+        "which of them makes the difference (not in a handout)",
+    },
+    "--hunt": {
+        "metavar": "T",
+        "nargs": "?",
+        "const": DEFAULT_AMOUNT,
+        "help": "instead of the lab's tests, run random scenarios in virtual time and shrink the first that fails. T "
+        f"is a number of seconds, or of scenarios as in 500x (default: {DEFAULT_AMOUNT}). Implies --paper",
+    },
+    "--picture": {
+        **FLAG,
+        "help": "open a picture of the first failed test in the browser, or of the first test if all pass",
+    },
+    "--report": {
+        "metavar": "DIR",
+        "help": "write results.json, and logs and pictures of failures, into the new folder DIR (see python -m pydoc "
+        "labrun.report)",
+    },
+}
+
+TAKEN_NAMES = pytest.StashKey[list[str]]()
+"""The options that belong to another plugin or a conftest.py."""
+
+
+def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
+    """Add the options whose names are free, after all other plugins and conftest.py files have added theirs."""
+    taken = pytest_internals.option_names(parser)
+    group = parser.getgroup("lab", "the Raft lab")
+    for name, attributes in OPTIONS.items():
+        if name not in taken:
+            group.addoption(name, dest=_dest(name), **attributes)
+            pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
+    config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
+    for ini, about, default in (("raft", f"{RAFT_HELP}, relative to the ini file", ""), ("trials", TRIALS_HELP, "1")):
+        if not pytest_internals.has_ini_setting(parser, ini):
+            parser.addini(ini, about, default=default)
+    is_in_lab = (config.rootpath / "labrun").is_dir()  # the lab's own ini file contains `timeout`
+    if is_in_lab and not pytest_internals.has_ini_setting(parser, "timeout"):
+        parser.addini("timeout", "has no effect, because pytest-timeout is not loaded", default="")
+
+
+def release_names(config: pytest.Config) -> None:
+    """Allow a conftest.py in a subfolder, which is found after the command line was read, to add the same options."""
+    for name in OPTIONS:
+        pytest_internals.release_option(config, name, _dest(name))
+
+
+def _dest(option: str) -> str:
+    return "lab_" + option.strip("-").replace("-", "_")
+
+
+def get_option(config: pytest.Config, option: str) -> Any:
+    """The value of one of the lab's options. None if it is missing, or if its name belongs to another plugin."""
+    value = getattr(config.option, _dest(option), None)
+    return None if value is False else value
+
+
+def words_of(config: pytest.Config, option: str) -> list[str]:
+    """The words of one of the lab's options on the command line; empty if it is missing."""
+    value = get_option(config, option)
+    return [] if value is None else [option] if value is True else [option, str(value)]
+
+
+def has_lab_options(config: pytest.Config) -> bool:
+    """Whether the command line contains an option of the lab."""
+    return any(get_option(config, option) is not None for option in OPTIONS)

@@ -1,0 +1,47 @@
+"""The command that repeats one trial, as reports show it after "repeat with"."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+
+from labrun import TESTS
+from labrun.command_line.options import words_of
+from labrun.command_line.settings import Settings, get_settings
+from labrun.record import NodeId
+
+OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule")
+"""The options that change how a trial runs or ends."""
+
+
+def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file: Path) -> str:
+    """The command that repeats one trial of a test in `file`.
+
+    It names the file if the user did. Without a path, pytest runs the lab's own tests (labrun.command_line.collection).
+    """
+    words = ["pytest"]
+    if config.args_source is config.ArgsSource.ARGS and not settings.hunt and not file.is_relative_to(TESTS):
+        words += [os.path.relpath(file, config.invocation_params.dir)]
+    if node.part:
+        words += ["-m", node.part]
+    words += ["--hunt", settings.hunt.word] if settings.hunt else ["-k", node.test]
+    words += settings.repeatable
+    omitted = {"--sim", "--paper"} if settings.hunt else set()  # it implies both
+    if settings.sim_check or settings.race_share is not None:  # they imply virtual time
+        omitted.add("--sim")
+    if not settings.sim:  # it has no effect on real threads
+        omitted.add("--schedule")
+    words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
+    if config.getini("trials") not in ("", "1") and not settings.hunt:
+        words += ["--trials", "1"]
+    words += ["--seed", str(settings.seeds.of(node.trial))]
+    return shlex.join(words) if sys.platform != "win32" else " ".join(f'"{w}"' if " " in w else w for w in words)
+
+
+def name_solution(config: pytest.Config, raft: str, service: str | None = None) -> None:
+    """Use these values of --raft and --service in repeat commands, because the run uses a grader's copy."""
+    get_settings(config).repeatable = ["--raft", raft, *(["--service", service] if service else [])]

@@ -1,0 +1,72 @@
+"""The seeds of a run: random, from `--seed S`, or from the previous run with `--seed last` and `--seed failed`."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import pytest
+
+from labrun.command_line.options import get_option
+from labrun.record import Record
+
+MAX_SEED = 2**31
+SAVED_SEED, SAVED_FAILURES = "lab/seed", "lab/failed"  # keys in pytest's cache
+
+_RANDOM_SEED = pytest.StashKey[int]()
+
+
+@dataclass(frozen=True)
+class Seeds:
+    """The seeds of a run's trials.
+
+    `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, `only` names the trials of each
+    test that run.
+    """
+
+    first: int
+    only: dict[str, list[int]] | None = None
+
+    def of(self, trial: int) -> int:
+        return self.first + trial
+
+
+def read_seeds(config: pytest.Config) -> Seeds:
+    """The seeds of a run. Without --seed, they are random, but the same at each call."""
+    workerinput = getattr(config, "workerinput", None)
+    if workerinput is not None:
+        return Seeds(**workerinput["lab_seeds"])
+    seed = get_option(config, "--seed")
+    if seed is None:
+        return Seeds(config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED)))
+    if isinstance(seed, int):
+        return Seeds(seed)
+    cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
+    first = cache.get(SAVED_SEED, None) if cache else None
+    if cache is None or first is None:
+        raise pytest.UsageError(f"--seed {seed}: there is no previous run in this folder")
+    if seed == "last":
+        return Seeds(int(first))
+    failed = cache.get(SAVED_FAILURES, {})
+    if not failed:
+        raise pytest.UsageError("--seed failed: no trial failed in the previous run")
+    return Seeds(int(first), failed)
+
+
+def save_seeds(config: pytest.Config, seeds: Seeds, records: Sequence[Record] = ()) -> None:
+    """Save the seed for `--seed last`, and for `--seed failed` the failed trials.
+
+    These include the trials that this run should have repeated but has not reached.
+    """
+    cache = getattr(config, "cache", None)
+    if cache:
+        ran = {(record.test, record.trial) for record in records}
+        failed: dict[str, list[int]] = {}
+        for test, trials in (seeds.only or {}).items():
+            failed[test] = [trial for trial in trials if (test, trial) not in ran]
+        for record in records:
+            if not record.passed:
+                failed.setdefault(record.test, []).append(record.trial)
+        cache.set(SAVED_SEED, seeds.first)
+        cache.set(SAVED_FAILURES, {test: trials for test, trials in failed.items() if trials})

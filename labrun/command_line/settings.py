@@ -1,0 +1,230 @@
+"""The settings of a run, from the command line and the ini file.
+
+`get_settings` reads them when a lab option is given or a lab test has been collected. In other projects, nothing is
+read. It raises pytest.UsageError for options that contradict each other.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import tempfile
+import threading
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from labrun import HOME, released_names
+from labrun.command_line.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
+from labrun.command_line.seeds import Seeds, read_seeds
+from labrun.record import Mode
+from labrun.solution import locate
+from labrun.solution.locate import Solution
+from labrun.solution.service import find_service
+from labrun.trials.which_half import has_references
+
+if TYPE_CHECKING:
+    from labsim.scheduler.core import Schedule
+
+FIXTURE = "make_config"  # a test with this fixture is a lab test
+PARTS = {"2A": "leader election", "2B": "log replication", "2C": "persistence", "2D": "log compaction"}
+SERVICE_PARTS = {"3A": "a key/value service", "3B": "a key/value service with snapshots"}
+ALL_PARTS = PARTS | SERVICE_PARTS
+
+
+@dataclass
+class Settings:
+    """The settings of a run. `sim_check`, the race detector and `hunt` imply `sim`."""
+
+    solution: Solution
+    service: Solution | None  # the key/value service of lab 3; None if there is none, as in a sandbox
+    trials: int  # of each test
+    seeds: Seeds
+    sim: bool  # virtual time
+    sim_check: bool  # run each trial twice, and compare
+    schedule: Schedule
+    race_share: float | None  # the value of --race-share, or None without the race detector
+    paper: bool  # fail a test that breaks a rule of the paper
+    isolate: bool  # each server in its own process
+    columns: bool  # show the journal of a failed trial
+    hunt: Amount | None  # run random scenarios instead of the lab's tests
+    picture: bool  # draw each trial, and open the first picture that matters
+    which_half: bool  # run a failed test of lab 3 again with each reference solution
+    taken: list[str]  # options that belong to another plugin or a conftest.py
+    repeatable: list[str]  # --raft and --service with their values, for repeat commands
+    leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
+
+    @property
+    def mode(self) -> Mode:
+        return "virtual" if self.sim else "isolated" if self.isolate else "real"
+
+    @property
+    def how(self) -> str:
+        """The way in which trials run, in words."""
+        if not self.sim:
+            return "real time, isolated processes" if self.isolate else "real threads"
+        race = " with the race detector" if self.race_share is not None else ""
+        return f"virtual time{race}{', isolated processes' if self.isolate else ''}"
+
+    @property
+    def header(self) -> str:
+        """The line about the lab at the beginning of a run."""
+        trials = f", {self.trials} trials" if self.trials > 1 else ""
+        if self.seeds.only is not None:
+            trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
+        file = self.solution.file
+        is_obvious = file.stem in ("raft", "__init__") or file.stem in re.split(r"[./\\]", self.solution.what)
+        chosen = "" if is_obvious else f"; the Raft is {file.name}"
+        taken = f"; used by another plugin or conftest.py: {', '.join(self.taken)}" if self.taken else ""
+        return f"lab: --raft {self.solution.what} --seed {self.seeds.first}{trials}, {self.how}{chosen}{taken}"
+
+
+def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:
+    """The settings for a test that `--hunt` has written. The test fails if its marker is wrong.
+
+    The marker is `@pytest.mark.hunt(seed=7)`, and may contain `race=0.02` (the value of --race-share) and
+    `schedule="pct"`.
+    """
+    types = {"seed": int, "race": float, "schedule": str}
+    wrong = [name for name, value in marker.kwargs.items() if type(value) is not types.get(name)]
+    if marker.args or wrong or "seed" not in marker.kwargs:
+        pytest.fail('@pytest.mark.hunt takes seed=7, and optionally race=0.02 and schedule="pct"', pytrace=False)
+    if settings.isolate:
+        pytest.fail("a test with @pytest.mark.hunt repeats a failure in virtual time: remove --isolate", pytrace=False)
+    return replace(
+        settings,
+        seeds=Seeds(marker.kwargs["seed"]),
+        sim=True,
+        paper=True,
+        race_share=marker.kwargs.get("race", settings.race_share),
+        schedule=marker.kwargs.get("schedule", settings.schedule),
+    )
+
+
+# --- reading them --------------------------------------------------------------------------------------------------
+
+_SETTINGS = pytest.StashKey[Settings]()
+
+
+def get_settings(config: pytest.Config) -> Settings:
+    """The settings of a run. The first call reads them, and raises pytest.UsageError if they are wrong."""
+    if _SETTINGS not in config.stash:
+        try:
+            config.stash[_SETTINGS] = _read(config)
+        except locate.SolutionError as e:
+            raise pytest.UsageError(str(e)) from None
+    return config.stash[_SETTINGS]
+
+
+def existing_settings(config: pytest.Config) -> Settings | None:
+    """The settings if they have been read, or None in a run without lab tests."""
+    return config.stash.get(_SETTINGS, None)
+
+
+def _read(config: pytest.Config) -> Settings:
+    race, sim_check = bool(get_option(config, "--race")), bool(get_option(config, "--sim-check"))
+    hunt = parse_amount(get_option(config, "--hunt")) if get_option(config, "--hunt") else None
+    sim = bool(get_option(config, "--sim")) or sim_check or race or hunt is not None
+    isolate = bool(get_option(config, "--isolate"))
+    which_half = bool(get_option(config, "--which-half"))
+    share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
+    for wrong, message in (
+        (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
+        (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
+        (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
+        (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
+        (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
+        (hunt and sim_check, "--hunt runs its own scenarios: remove --sim-check"),
+        (hunt and get_option(config, "--trials"), "--hunt runs its own scenarios: remove --trials"),
+        (
+            hunt and get_option(config, "--seed") == "failed",
+            "--hunt already starts with the last failure: remove --seed failed",
+        ),
+    ):
+        if wrong:
+            raise pytest.UsageError(message)
+    seeds = read_seeds(config)
+    trials = 1 if hunt else get_option(config, "--trials") or parse_count(config.getini("trials") or "1")
+    if seeds.only is not None:
+        trials = max(map(len, seeds.only.values()))
+    if get_option(config, "--picture") and trials > 1:
+        raise pytest.UsageError(
+            "--picture shows a single run: with --trials use --report DIR, which contains pictures of failures"
+        )
+    if share is not None and not race:
+        _warn(config, "--race-share has no effect without --race")
+    if schedule and not sim:
+        _warn(config, "--schedule has no effect on real threads: add --sim or --race")
+    return Settings(
+        solution=_find_solution(config),
+        service=_find_service(config),
+        trials=trials,
+        seeds=seeds,
+        sim=sim,
+        sim_check=sim_check,
+        schedule=schedule or "random",
+        race_share=None if not race else RACE_SHARE if share is None else share,
+        paper=bool(get_option(config, "--paper")) or hunt is not None,
+        isolate=isolate,
+        columns=bool(get_option(config, "--columns")),
+        hunt=hunt,
+        picture=bool(get_option(config, "--picture")),
+        which_half=which_half,
+        taken=config.stash.get(TAKEN_NAMES, []),
+        repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],
+    )
+
+
+def _warn(config: pytest.Config, message: str) -> None:
+    if not hasattr(config, "workerinput"):  # with xdist, the controlling process has given the warning
+        config.issue_config_time_warning(pytest.PytestConfigWarning(message), stacklevel=2)
+
+
+def _find_solution(config: pytest.Config) -> Solution:
+    what, base = get_option(config, "--raft"), config.invocation_params.dir
+    service = get_option(config, "--service")
+    if what is None and service is not None and (base / service / "raft.py").is_file():
+        what = service  # a folder with the Raft, the service and the clerk
+    if what is None:
+        what, base = config.getini("raft"), config.inipath.parent if config.inipath else config.rootpath
+    if not what:  # the solution of the tree in which the tests run, or the installed one
+        what = "raft/raft.py"
+        base = base if (base / what).is_file() else HOME
+    return locate.find(what, base)
+
+
+def _find_service(config: pytest.Config) -> Solution | None:
+    what = get_option(config, "--service")
+    if what is not None:
+        return find_service(what, config.invocation_params.dir)
+    homes = [home for home in (config.rootpath, HOME) if (home / "kvraft" / "server.py").is_file()]
+    return find_service("kvraft", homes[0]) if homes else None
+
+
+# --- folders and the terminal --------------------------------------------------------------------------------------
+
+
+def terminal_width(config: pytest.Config) -> int:
+    """The number of characters in a line, also in a worker of xdist."""
+    workerinput = getattr(config, "workerinput", None)
+    if workerinput is not None:
+        return int(workerinput["lab_width"])
+    return int(config.get_terminal_writer().fullwidth) if config.pluginmanager.hasplugin("terminalreporter") else 100
+
+
+def report_folder(config: pytest.Config) -> Path | None:
+    """The folder of `--report`."""
+    folder = get_option(config, "--report")
+    return None if folder is None else config.invocation_params.dir / folder
+
+
+def picture_folder(config: pytest.Config) -> Path:
+    """The folder for pictures without `--report`: in pytest's cache, or a new one if there is no cache."""
+    cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
+    return Path(cache.mkdir("lab")) if cache else Path(tempfile.mkdtemp(prefix="raft-lab-"))
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

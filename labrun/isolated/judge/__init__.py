@@ -1,0 +1,1 @@
+"""The judge, which runs the test and the network. It never executes a line of the submission."""

@@ -1,0 +1,175 @@
+"""Starts the server processes of isolated trials.
+
+A fork server forks them (labrun.isolated.server.fork_server), because a new Python would take ten times as long. All
+trials of a session share it. A Launcher can be told to start the fork server in another way, such as in a sandbox.
+
+A server process has the connection to the judge, no other open file, and a small environment. It leads a session, so
+that it can be killed together with the processes that it has started.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+import msgspec
+
+from labrun import HOME, released_names
+from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, POLL, START
+from labrun.isolated.protocol.turns import Begin
+from labrun.library_folders import library_folders
+
+PATIENCE = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
+END_PATIENCE = 10.0  # s for its end
+
+# -I and -S: no environment variable, user's folder, .pth file or current folder decides what is imported.
+_PYTHON = [os.path.abspath(sys.executable), "-I", "-S", "-X", "utf8", "-c"]
+# It begins with empty lines, because Python 3.13 shows its lines in tracebacks of all code that has no file.
+_PROGRAM = "\n" * 50 + "import sys; sys.path += sys.argv[1:]; from labrun.isolated.server import {0}; {0}.main()"
+
+
+class Started(NamedTuple):
+    """A fork server that has been started."""
+
+    end: Callable[[], object]  # ends it, after its connection has been closed
+    copies: Path | None = None  # if each server process works in a copy of the submission: COPIES/PID/ORIGINAL/PATH
+
+
+Start = Callable[[str, int], Started]
+"""Starts a fork server, given the name of its module and the open file that becomes its stdin. Raises OSError."""
+
+
+def start_unconfined(module: str, stdin: int) -> Started:
+    """Start a fork server without a sandbox."""
+    process = subprocess.Popen(
+        [*_PYTHON, _PROGRAM.format(module), *map(str, [HOME, *library_folders()])],
+        stdin=stdin,
+        env={"PATH": os.defpath, "LANG": "C.UTF-8"},
+        start_new_session=True,
+    )
+
+    def end() -> None:
+        try:
+            process.wait(END_PATIENCE)  # it ends because its connection has been closed
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.wait()
+
+    return Started(end)
+
+
+class LauncherError(Exception):
+    """No server process can be started on this machine. That says nothing about the solution."""
+
+    cause = "load"
+
+
+class Launcher:
+    """Starts server processes: in virtual time if `virtual`, otherwise in real time."""
+
+    def __init__(self, *, virtual: bool, start: Start = start_unconfined) -> None:
+        self.core = -1  # on which server processes run (labrun.isolated.protocol.processor)
+        self._module = "virtual_server" if virtual else "real_server"
+        self._start = start
+        self._begin = b""
+        self._server: _ForkServer | None = None
+
+    def prepare(self, begin: Begin) -> None:
+        """Set the solution and the settings of the next server processes."""
+        self._begin = msgspec.msgpack.encode(begin)
+
+    def start(self, connection: int) -> Process:
+        """Start a server process, given its end of the connection, which stays open here. Raises LauncherError."""
+        try:
+            if self._server is not None:
+                try:
+                    return self._server.start(self._begin, connection, self.core)
+                except OSError:  # a submission has killed or stopped it
+                    self._server.close()
+            self._server = _ForkServer(self._start, self._module)
+            return self._server.start(self._begin, connection, self.core)
+        except OSError as e:
+            raise LauncherError(f"no process for a server could be started: {e}") from e
+
+    def close(self) -> None:
+        """End the fork server. All server processes must have ended."""
+        if self._server:
+            self._server.close()
+            self._server = None
+
+
+class _ForkServer:
+    """The fork server, as the judge sees it."""
+
+    def __init__(self, start: Start, module: str) -> None:
+        self._numbers = itertools.count()
+        self._loaded = b""
+        self._socket, theirs = socket.socketpair()
+        with theirs:
+            self._socket.settimeout(PATIENCE)
+            self._end, self.copies = start(module, theirs.fileno())
+
+    def start(self, begin: bytes, connection: int, core: int) -> Process:
+        if begin != self._loaded:
+            self._ask(LOAD, len(begin), more=begin)
+            self._loaded = begin
+        return Process(self, self._ask(START, core, (connection,))[1])
+
+    def command(self, command: bytes, process: int) -> tuple[bool, int]:
+        try:
+            return self._ask(command, process)
+        except OSError:  # a submission has killed or stopped the fork server, which is not used any more
+            with contextlib.suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+            return True, -signal.SIGKILL
+
+    def _ask(self, command: bytes, value: int, files: tuple[int, ...] = (), more: bytes = b"") -> tuple[bool, int]:
+        number = next(self._numbers)
+        socket.send_fds(self._socket, [COMMAND.pack(number, command, value)], files)
+        self._socket.sendall(more)
+        while answer := self._socket.recv(ANSWER.size, socket.MSG_WAITALL):
+            answered, ended, status = ANSWER.unpack(answer)
+            if answered == number:  # otherwise Ctrl-C has interrupted the wait for an earlier answer
+                return ended, status
+        raise OSError("the process that starts them has ended")
+
+    def close(self) -> None:
+        self._socket.close()
+        self._end()
+
+
+class Process:
+    """A server's process."""
+
+    def __init__(self, fork_server: _ForkServer, number: int) -> None:
+        self._fork_server = fork_server
+        self._number = number
+        self.private_folder = f"{fork_server.copies}/{number}" if fork_server.copies else ""  # see Started
+        self._status: int | None = None  # None while it runs. Afterwards another process may get its number
+        self.seconds = 0.0  # its processor time when it was last polled; 0 if the system does not tell
+
+    def poll(self, command: bytes = POLL) -> int | None:
+        """Its exit status, or minus the signal that ended it; None while it runs."""
+        if self._status is None:
+            ended, value = self._fork_server.command(command, self._number)
+            if ended:
+                self._status = value
+            else:
+                self.seconds = value / 1e9
+        return self._status
+
+    def end(self) -> None:
+        """Kill it with what it has started, if it still runs, and wait for its end."""
+        self.poll(END)
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

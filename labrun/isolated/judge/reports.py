@@ -1,0 +1,113 @@
+"""The judge's handling of reports from server processes: exceptions, warnings, output, and facts for diagnoses."""
+
+from __future__ import annotations
+
+import builtins
+import sys
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import labgob
+from labrun.isolated.protocol import frames as wire
+from labrun.watchers.busy_loops import BusyLoop
+from labsim.race.report import Race
+from labwatch.source.lines import CallSite, Line
+from raft._harness.observer import NoObserver
+from raft.config import LabFailure, LeakWarning, Trial
+
+MAX_RACES = 1000  # of a trial
+
+
+class Died(LabFailure):
+    """The process of a server ended by itself, or had to be ended."""
+
+    cause = "died"
+
+
+class RemoteTraceback(Exception):
+    """The traceback of an exception in another process."""
+
+
+def server_name(me: int) -> str:
+    """Return the name of a process in messages. The processes of clerks have negative numbers."""
+    return f"server {me}" if me >= 0 else "a clerk"
+
+
+class Reports:
+    """Collects the reports of one trial, and passes its failures on to the harness. `now` is the world's clock."""
+
+    def __init__(self, trial: Trial, now: Callable[[], float]) -> None:
+        self.observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+        self.races: list[Race] = []
+        self.locked_call: CallSite | None = None  # the first that a server has reported
+        self.busy_loop: BusyLoop | None = None  # in the same way
+        self.self_deadlocks: list[wire.OwnLock] = []
+        self._trial = trial
+        self._now = now
+        self._began = 0.0
+
+    def begin_test(self) -> None:
+        """All servers have been loaded. Times in messages count from now, because loading takes real time."""
+        self._began = self._now()
+
+    # --- to be called by threads, not by the scheduler ---
+
+    def fail(self, failure: LabFailure) -> None:
+        """Keep a failure, which the next method of Config raises."""
+        self._note(f"FAILED in the background: {failure}")
+        self.observer.failed(str(failure), True)
+        self._trial.fail_later(failure)
+
+    def thread_died(self, me: int, frame: wire.Died) -> None:
+        self.observer.died(me, frame.thread, frame.what, frame.where)
+        failure = LabFailure(
+            f"thread '{frame.thread}' died: {frame.what}",
+            f"{server_name(me)}, {frame.where}, at {self._now() - self._began:.2f} s",
+            cause="memory" if frame.what.startswith("MemoryError") else "died",
+        )
+        failure.__cause__ = RemoteTraceback(frame.traceback)
+        self.fail(failure)
+
+    def warn(self, me: int, frame: wire.Complaint) -> None:
+        """Repeat a warning of a server's process in this process."""
+        name = server_name(me)
+        category: Any = vars(builtins).get(frame.category)
+        is_known = isinstance(category, type) and issubclass(category, Warning)
+        warning: Warning = (category if is_known else UserWarning)(frame.message)
+        if frame.category == "LabgobWarning":
+            warning = labgob.LabgobWarning(frame.message, frame.kind, frame.cls, frame.field)
+        elif frame.category == "LeakWarning":
+            warning = LeakWarning(f"{name}: {frame.message}")
+            self._note(f"LEAK {warning}")
+        # Python shows the line of a warning if it can read the file, and must not read one that a submission names.
+        file = f"<{name}: {frame.filename}>" if frame.filename else f"<{name}>"
+        try:
+            warnings.warn_explicit(warning, type(warning), file, frame.line)
+        except Warning as e:  # -W error
+            self.fail(LabFailure(f"{type(e).__name__}: {e}", f"{file}:{frame.line}"))
+
+    def _note(self, event: str) -> None:
+        self._trial.events.append(f"{self._now() - self._began:8.3f} s  {event}")
+
+    # --- may also be called by the scheduler ---
+
+    def print(self, me: int, line: str) -> None:
+        """Print a line of a server's output."""
+        self.observer.printed(me, line)
+        encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
+        print(f"{server_name(me)}: {line}".encode(encoding, "backslashreplace").decode(encoding))
+
+    def add_locked_call(self, me: int, frame: wire.LockedCall) -> None:
+        self.locked_call = self.locked_call or CallSite(frame.method, Line(*frame.place), me, frame.locks)
+
+    def add_busy_loop(self, frame: wire.BusyLoop) -> None:
+        self.busy_loop = self.busy_loop or BusyLoop(*frame.place)
+
+    def add_race(self, frame: wire.RaceReport, private_folder: str) -> None:
+        """Keep a race. Raises FrameError. See wire.sanitized for `private_folder`."""
+        if len(self.races) < MAX_RACES:
+            race = wire.decode(wire.decoder(Race), frame.race)
+            if not (race.first.stack and race.second.stack):
+                raise wire.FrameError("a race without a place")
+            self.races.append(wire.sanitized(race, private_folder))

@@ -1,0 +1,164 @@
+"""One lab test whose servers run in their own processes, in virtual time or in real time.
+
+All trials of a session share a launcher for each kind of time, which `close` ends.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from types import SimpleNamespace
+from typing import Any
+
+from labrun import HOME, LAB
+from labrun.isolated.judge.clock import Clock
+from labrun.isolated.judge.judge import Judge
+from labrun.isolated.judge.launcher import Launcher, Start
+from labrun.isolated.judge.real_clock import ALLOWED, RealClock
+from labrun.isolated.judge.reports import Died
+from labrun.isolated.judge.service_judge import ServiceJudge
+from labrun.isolated.judge.shared_clock import SharedClock
+from labrun.isolated.protocol import frames as wire
+from labrun.isolated.protocol.processor import one_core
+from labrun.isolated.protocol.turns import Begin
+from labrun.record import message_of
+from labrun.trials.simulated_world import WAKEUPS, observe_encoding
+from labrun.trials.virtual_time import VirtualTrial
+from labrun.watchers.refused_calls import replaced
+from labsim import Endless, World
+from labsim.race.report import group_by_line
+from labsim.scheduler.core import NO_LATENCY, Scheduler
+from labwatch import Journal
+from raft.config import TIME_LIMIT, Config, LabFailure
+
+__tracebackhide__ = True
+
+
+class TooBusy(LabFailure):
+    """A test failed while the machine did not keep up: that says nothing about the solution."""
+
+    cause = "load"
+
+
+_launchers: dict[bool, Launcher] = {}  # by whether they are for virtual time
+
+
+def _launcher(*, virtual: bool) -> Launcher:
+    if virtual not in _launchers:
+        _launchers[virtual] = Launcher(virtual=virtual)
+    return _launchers[virtual]
+
+
+def start_fork_servers_with(start: Start) -> None:
+    """Let a function start the fork servers of this session, such as in a sandbox. Call this before the first trial."""
+    for virtual in (False, True):
+        _launchers[virtual] = Launcher(virtual=virtual, start=start)
+
+
+def close() -> None:
+    """End what the session's trials have shared."""
+    while _launchers:
+        _launchers.popitem()[1].close()
+
+
+class IsolatedTrial(VirtualTrial):
+    """A VirtualTrial with a process for each server."""
+
+    judge: Judge | None = None  # while its servers run
+    virtual = True
+    _observer: Journal | None = None
+    _unelected: LabFailure | None = None
+
+    def run(self, trace: bool = False) -> None:
+        """Run the test. Raises what the test raises."""
+        try:
+            with self.world() as world:
+
+                def make_config(*args: Any, **kwargs: Any) -> Config:  # pytest shows its name
+                    return self.make_config(world, *args, **kwargs)
+
+                world.run(self._test(world), make_config)
+        except Endless as e:
+            raise LabFailure("test took longer than 120 seconds", str(e)) from None
+        if self._unelected is not None:
+            raise self._unelected
+
+    @contextmanager
+    def world(self) -> Iterator[World]:
+        """The judge's world. At the end, all processes are ended."""
+        wakeups = WAKEUPS if self.virtual else NO_LATENCY
+        fresh = [*LAB, self.file.parent]
+        world = World(self.streams, fresh=fresh, keep=self.harness, limit=TIME_LIMIT, wakeups=wakeups)
+        self._observer = self._start_journal(world, virtual=self.virtual)
+        with replaced(sys, "path", [str(HOME), *sys.path]), self._processes(), world:
+            if self.virtual:
+                observe_encoding(world)
+            try:
+                yield world
+            finally:
+                if self.judge is not None:
+                    self.judge.close()
+                    self._keep_findings(self.judge)
+                self.judge = self._observer = None  # pytest keeps this object
+
+    def make_config(self, world: World, *args: Any, **kwargs: Any) -> Config:
+        """Start the servers."""
+        judge = ServiceJudge if self.service else Judge
+        self.judge = judge(world, self._clock, self._begin.load, self.streams, self.out, self._observer)
+        self.trial = self.judge.trial
+        config: Config = self.judge.trial.make_config(*args, **kwargs)
+        return config
+
+    @contextmanager
+    def _processes(self) -> Iterator[None]:
+        """Prepare for starting server processes. In virtual time, they share a processor core with the judge."""
+        self._begin = Begin(
+            os.fsencode(os.getcwd()),
+            wire.Load.of(self.solution, self.service),
+            now=0,
+            schedule=self.schedule,
+            race_share=self.race_share,
+            test=os.fsencode(self.file),
+            evidence=self.keep_journal,
+        )
+        launcher = _launcher(virtual=self.virtual)
+        launcher.prepare(self._begin)
+        with one_core() if self.virtual else nullcontext(-1) as launcher.core:
+            yield
+
+    def _clock(self, scheduler: Scheduler) -> Clock:
+        return SharedClock(scheduler, _launcher(virtual=True), self._begin)
+
+    def _keep_findings(self, judge: Judge) -> None:
+        self._unelected = judge.election.failure
+        self.races = group_by_line(judge.reports.races)
+        self.busy_loop = judge.reports.busy_loop
+        self.self_deadlocks = judge.reports.self_deadlocks
+        if judge.reports.locked_call is not None:
+            self.calls = SimpleNamespace(found=judge.reports.locked_call)  # type: ignore[assignment]
+
+
+class RealTimeIsolatedTrial(IsolatedTrial):
+    """An IsolatedTrial in real time. It always keeps its journal, because it cannot be repeated."""
+
+    virtual = False
+    _late: Sequence[float] = ()  # see RealClock
+
+    def run(self, trace: bool = False) -> None:
+        """Run the test. Raises what the test raises, and TooBusy if it failed and the machine may be the reason."""
+        self.keep_journal = True
+        try:
+            super().run()
+        except AssertionError as e:  # a LabFailure, perhaps the world's own copy
+            if len(self._late) > ALLOWED and not isinstance(e, Died) and self.busy_loop is None:
+                late = ", ".join(f"{1000 * s:.0f} ms" for s in sorted(self._late)[-3:])
+                message = f"the machine was too busy to judge; the test ended with: {message_of(e)}"
+                raise TooBusy(message, f"timers were late by {late}") from e
+            raise
+
+    def _clock(self, scheduler: Scheduler) -> Clock:
+        clock = RealClock(scheduler, _launcher(virtual=False))
+        self._late = clock.late
+        return clock

@@ -1,0 +1,420 @@
+"""The messages between the judge and the server processes, and how they travel in real time.
+
+Each message is a frame. Both sides ask questions: a question has an `id`, and exactly one answer with the same id
+follows. Each side counts the ids of its questions from 0. A save takes effect before everything that its server sends
+after it.
+
+    judge to server process                    answered by
+        Load                                       Done, Mistake
+        Make, Ask                                  Done, Raised
+        Read                                       Done (None: it is a method), Mistake (there is none), Raised
+        Handle                                     Done (None: there is no reply), Mistake
+        Where                                      Threads
+    server process to judge
+        Call                                       Done (None: no reply arrived), Mistake
+        Put                                        Done (None: nobody took the message in time)
+        all others                                 nothing
+
+In real time each frame is a message of its own (`connection`). In virtual time frames are part of turns
+(labrun.isolated.protocol.turns). The receiver checks each message against its type. A message cannot choose which code
+runs.
+
+RPC args and replies travel as the bytes that labgob made of them, so that the judge needs no class of the submission.
+Declare tells the judge which fields a message has, for the paper's rules and the columns. Values that the harness and a
+Raft hand to each other travel as a `box`.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated, Any, Literal, get_args
+
+import msgspec
+
+import labgob
+from labrun.sanitize import MAX_TEXT, shown
+from labrun.solution.locate import Solution
+
+__tracebackhide__ = True
+
+MAX_FRAME = 8 << 20  # bytes; the logs and snapshots of the lab's tests are below 1 MB
+MAX_MESSAGE = 32 << 20  # bytes of a turn; and everything that a server has sent can be sent to another
+MAX_VALUE = 1 << 16  # bytes of a box; decoded, it may take 80 times the room
+MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, such as the log
+MAX_SNAPSHOT = 1 << 20  # bytes; the harness decodes it, too
+MAX_TIMEOUT = 1e6  # s
+MAX_DECODING = 0.05  # s of processor time for a command
+MAX_NAME = 200  # characters
+MAX_FIELDS = 50  # of a message's class
+MAX_REPORT = 100_000  # characters
+MAX_THREADS = 100  # whose places are reported
+
+Id = Annotated[int, msgspec.Meta(ge=0)]
+Size = Annotated[int, msgspec.Meta(ge=0, le=MAX_FRAME)]  # bytes
+Name = Annotated[str, msgspec.Meta(max_length=MAX_NAME)]
+Text = Annotated[str, msgspec.Meta(max_length=MAX_TEXT)]
+Long = Annotated[str, msgspec.Meta(max_length=5 * MAX_TEXT)]  # tracebacks
+Value = Annotated[bytes, msgspec.Meta(max_length=MAX_VALUE)]  # a box
+Snapshot = Annotated[bytes, msgspec.Meta(max_length=MAX_SNAPSHOT)]
+Description = Annotated[str, msgspec.Meta(max_length=MAX_REPORT)]
+Place = tuple[Text, int, Text]  # file, line and function
+OwnLock = tuple[Text, Text, Place, Place]  # a thread, a lock that it holds, where it waits for it, and where it took it
+Class = tuple[Name, Name]  # module and qualified name
+Plain = bool | int | float | Name | None
+Fields = Annotated[list[tuple[Name, Plain]], msgspec.Meta(max_length=MAX_FIELDS)]  # names and defaults (None: others)
+
+
+Method = Literal["GetState", "Start", "Snapshot", "CondInstallSnapshot", "Kill"]  # that the harness calls
+METHODS: tuple[Method, ...] = get_args(Method)
+CLERK_METHODS = ("Get", "Put", "Append")  # that the harness of lab 3 calls
+
+
+class FrameError(Exception):
+    """The other side has sent something else than a valid frame, or a frame cannot be sent."""
+
+
+class Frame(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The base of all frames."""
+
+
+class Report(Frame, frozen=True):
+    """A frame whose texts people read. The judge makes them printable when it receives the frame (`sanitized`)."""
+
+
+# --- questions of the judge ----------------------------------------------------------------------------------------
+
+
+class Load(Frame, frozen=True):
+    """Load the solution for server `me`; `random` is seeded with `seed` before.
+
+    `paths` and `rest` are the fields of a Solution. Paths travel as bytes, because they may not be UTF-8. In lab 3,
+    `service` does the same for the key/value service.
+    """
+
+    paths: dict[str, bytes]
+    rest: dict[str, str | bool]
+    service: Load | None
+    id: Id = 0
+    me: int = 0
+    seed: str = ""
+
+    @classmethod
+    def of(cls, solution: Solution, service: Solution | None = None) -> Load:
+        fields = vars(solution).items()
+        # Relative, because a sandbox gives each process a copy of the current folder.
+        paths = {name: os.fsencode(os.path.relpath(value)) for name, value in fields if isinstance(value, Path)}
+        rest = {name: shown(value) if isinstance(value, str) else value for name, value in fields if name not in paths}
+        return cls(paths, rest, cls.of(service) if service else None)
+
+    def solution(self) -> Solution:
+        paths = {name: Path(os.path.abspath(os.fsdecode(path))) for name, path in self.paths.items()}
+        fields: Any = paths | self.rest
+        return Solution(**fields)
+
+
+class Make(Frame, frozen=True):
+    """Make the server, with n ends, from what it has saved. The answer's value is a list of Made."""
+
+    id: Id
+    n: int
+    state: bytes
+    snapshot: bytes
+    maxraftstate: int = -1  # for a server of lab 3
+
+
+class Ask(Frame, frozen=True):
+    """Call a method of an object that was made. `args` is the box of a tuple; the answer has the box of the result."""
+
+    id: Id
+    method: str
+    args: bytes
+    part: int = 0  # the object's place in the list of Made
+
+
+class Read(Frame, frozen=True):
+    """Read an attribute of an object that was made. The answer has the box of a copy (`attributes`)."""
+
+    id: Id
+    name: str
+    part: int
+
+
+class Handle(Frame, frozen=True):
+    """Run an RPC handler; the answer's value is the encoded reply."""
+
+    id: Id
+    svc_meth: str
+    args_type: Class
+    request: bytes
+    reply_type: Class
+
+
+class Where(Frame, frozen=True):
+    """Tell where the threads are, above all the one that should have answered the question `unanswered`."""
+
+    id: Id
+    unanswered: int = -1
+
+
+# --- what a server says -------------------------------------------------------------------------------------------
+
+
+class Call(Frame, frozen=True):
+    """Carry a request through this server's end number `end`."""
+
+    id: Id
+    end: Id
+    svc_meth: Text
+    args_type: Class
+    request: bytes
+    reply_type: Class
+
+
+class Declare(Frame, frozen=True):
+    """The fields of a message class: name, default, and the dataclass in the annotation (Entry in `list[Entry]`)."""
+
+    about: Class
+    fields: Annotated[list[tuple[Name, Plain, tuple[Name, Fields] | None]], msgspec.Meta(max_length=MAX_FIELDS)]
+
+
+class Put(Frame, frozen=True):
+    """Put an ApplyMsg on applyCh. `command` is a box. If the solution puts another object, `odd` is its repr."""
+
+    id: Id
+    timeout: Annotated[float, msgspec.Meta(ge=0, le=MAX_TIMEOUT)] | None
+    odd: Text | None
+    command_valid: bool
+    command: Value
+    command_index: int
+    snapshot_valid: bool
+    snapshot: Snapshot | None
+    snapshot_term: int
+    snapshot_index: int
+
+
+class Save(Frame, frozen=True):
+    """Save the state, and the snapshot unless None."""
+
+    state: bytes
+    snapshot: Snapshot | None
+
+
+class Summary(msgspec.Struct, frozen=True, array_like=True):
+    """A command of lab 3 (raft._harness.command_summary): the box of a plain value, or of a text, with fields."""
+
+    value: Value
+    fields: Annotated[dict[Name, int | Name], msgspec.Meta(max_length=MAX_FIELDS)] | None = None
+
+
+class Took(Frame, frozen=True):
+    """In lab 3, the server's Raft has accepted a command. `place`: its index and term, if Start's answer was valid."""
+
+    command: Summary
+    place: tuple[int, int] | None
+
+
+class Applied(Frame, frozen=True):
+    """In lab 3, the Raft has put a message on its server's applyCh: a command, a snapshot, or neither."""
+
+    index: int
+    command: Summary | None = None
+    snapshot_size: Size | None = None
+
+
+class MadeSnapshot(Frame, frozen=True):
+    """In lab 3, the server has given its Raft a snapshot."""
+
+    index: int
+    size: Size
+
+
+class Died(Report, frozen=True):
+    """An exception has ended a thread, or a handler. `where` is its innermost line."""
+
+    thread: Text
+    what: Text  # "ValueError: message"
+    where: Text
+    traceback: Long
+
+
+class Complaint(Report, frozen=True):
+    """A warning. The last three fields describe a LabgobWarning."""
+
+    category: Name
+    message: Text
+    filename: Text
+    line: Id
+    kind: Name = ""
+    cls: Name = ""
+    field: Name = ""
+
+
+class Printed(Report, frozen=True):
+    """A line that the solution has printed."""
+
+    line: Text
+
+
+class LockedCall(Report, frozen=True):
+    """The solution calls another server while it holds locks."""
+
+    method: Text
+    place: Place
+    locks: Annotated[list[Text], msgspec.Meta(max_length=20)]
+
+
+class BusyLoop(Report, frozen=True):
+    """In real time, a loop of the solution never waits (labrun.watchers.busy_loops)."""
+
+    place: Place
+
+
+class RaceReport(Frame, frozen=True):
+    """The race detector of this server has found a race: a labsim Race, as msgpack."""
+
+    race: Annotated[bytes, msgspec.Meta(max_length=MAX_REPORT)]
+
+
+class Verdict(Report, frozen=True):
+    """This server's simulated world has failed, for instance because a thread never waits. `cause`: for the record."""
+
+    cause: Name
+    text: Description
+
+
+# --- answers ------------------------------------------------------------------------------------------------------
+
+
+class Done(Frame, frozen=True):
+    id: Id
+    value: bytes | None
+
+
+class Mistake(Report, frozen=True):
+    """The question cannot succeed, because of the mistake that `text` describes (such as a LabrpcError)."""
+
+    id: Id
+    text: Long
+
+
+class Raised(Report, frozen=True):
+    """The submission raised an exception where it should have returned."""
+
+    id: Id
+    what: Text
+    where: Text
+    traceback: Long
+
+
+class Threads(Report, frozen=True):
+    """The thread that hangs (`text`), the places of all threads, and those that wait for a lock which they hold."""
+
+    id: Id
+    text: Description
+    places: Annotated[list[Text], msgspec.Meta(max_length=MAX_THREADS)]
+    own_locks: Annotated[list[OwnLock], msgspec.Meta(max_length=20)]
+
+
+class Made(msgspec.Struct, frozen=True):
+    """A description of an object with RPC handlers: a Raft, or in lab 3 a server and its Raft."""
+
+    service: Name  # its class's name
+    methods: Annotated[list[Method], msgspec.Meta(max_length=len(METHODS))]  # that it has
+    shown: Text  # its repr
+
+
+Answer = Done | Mistake | Raised | Threads
+ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
+ServiceEvent = Took | Applied | MadeSnapshot
+Finding = Died | Complaint | Printed | LockedCall | BusyLoop | RaceReport | Verdict
+ToJudge = Call | Put | Save | Declare | Answer | ServiceEvent | Finding
+
+
+decoder = functools.cache(msgspec.msgpack.Decoder)  # takes a millisecond
+
+
+def decode(using: msgspec.msgpack.Decoder[Any], data: bytes | memoryview) -> Any:
+    """Decode a message, or a value in one. Raises FrameError."""
+    try:
+        return using.decode(data)
+    except (msgspec.MsgspecError, ValueError, RecursionError) as e:
+        raise FrameError(f"no valid message: {shown(str(e), 200)}") from None
+
+
+# --- values and texts in messages ----------------------------------------------------------------------------------
+
+
+def sanitized(value: Any, private_folder: str = "") -> Any:
+    """A copy of a message, or of a part of one, whose texts can be shown. The decoder has limited their length.
+
+    `private_folder` is removed from paths. A sandbox may give a process a copy of the submission's folder below it.
+    """
+    if isinstance(value, str):
+        return shown(value.replace(f"{private_folder}/", "/"), max(len(value), MAX_TEXT))
+    if isinstance(value, (list, tuple)):
+        return type(value)(sanitized(item, private_folder) for item in value)
+    fields = getattr(type(value), "__match_args__", None)  # of a message or a dataclass
+    if fields is None:
+        return value
+    return type(value)(*(sanitized(getattr(value, name), private_folder) for name in fields))
+
+
+@dataclass
+class _Box:
+    Value: Any = None
+
+
+@dataclass(frozen=True)
+class Foreign:
+    """The judge's substitute for a value that it cannot hold. Substitutes with equal text are equal."""
+
+    text: str = ""
+
+    def __repr__(self) -> str:
+        return self.text
+
+
+labgob.RegisterName("labrun.isolated.Foreign", Foreign)
+
+
+def box(value: Any, limit: int = MAX_VALUE) -> bytes:
+    """Encode any value, as labgob does in a field typed Any.
+
+    If labgob cannot encode the value, or needs more than `limit` bytes, the box contains its repr (Foreign).
+    """
+    try:
+        data = labgob.encode(_Box(value))
+        if len(data) <= limit:
+            return data
+    except labgob.LabgobError:
+        pass
+    return labgob.encode(_Box(Foreign(look(value))))
+
+
+def unbox(data: bytes) -> Any:
+    """The value in a box. Raises FrameError."""
+    try:
+        return labgob.decode(data, _Box).Value
+    except labgob.LabgobError as e:
+        raise FrameError(f"a value that labgob does not know: {shown(str(e), 200)}") from None
+
+
+def unbox_command(data: bytes) -> Any:
+    """The command in a box. Raises FrameError, also if it takes long to decode: a server may send many."""
+    began = time.thread_time()
+    command = unbox(data)
+    if time.thread_time() - began > MAX_DECODING:
+        raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
+    return command
+
+
+def look(value: Any) -> str:
+    """The repr of any value, shortened and escaped."""
+    try:
+        return shown(repr(value))
+    except Exception as e:
+        return shown(f"<a {type(value).__name__} whose repr raises {type(e).__name__}>")

@@ -1,0 +1,100 @@
+"""A process that forks server processes. It has imported what they need, so each of them starts in 5 ms instead of 50.
+
+It runs no line of any submission, so a server process inherits nothing from another.
+
+Its stdin is the connection to the judge, who sends the commands of labrun.isolated.protocol.fork_commands. When a
+process has ended, the fork server kills those that it has started.
+
+The fork server ends when the connection is closed. labrun.isolated.server.real_server uses it for servers in real time,
+and labrun.isolated.server.virtual_server for those in virtual time.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import os
+import signal
+import socket
+import time
+from collections.abc import Callable
+from typing import NoReturn, Protocol
+
+import msgspec
+
+from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, START
+from labrun.isolated.protocol.processor import use_core
+from labrun.isolated.protocol.turns import Begin
+
+
+class Forked(Protocol):
+    """A sandbox for the forked processes."""
+
+    def confine(self) -> None:
+        """Confine the current process, which has just been forked."""
+
+    def ended(self, process: int) -> None:
+        """Remove what a process has left."""
+
+
+def serve(
+    load: Callable[[Begin], object], become: Callable[[socket.socket], NoReturn], sandbox: Forked | None
+) -> NoReturn:
+    """Obey the judge's commands. `load` prepares for a solution; `become` runs a server in a forked process."""
+    judge = socket.socket(fileno=0)
+    core = -1
+    running: set[int] = set()
+    while True:
+        data, files, _, _ = socket.recv_fds(judge, COMMAND.size, 1)
+        if not data:
+            for process in running:  # the judge was killed
+                _wait_for(process, kill=True)
+            os._exit(0)
+        number, command, value = COMMAND.unpack(data)
+        ended, status = False, 0
+        if command == LOAD:
+            begin = msgspec.msgpack.decode(judge.recv(value, socket.MSG_WAITALL), type=Begin)
+            os.chdir(begin.folder)
+            load(begin)
+            gc.freeze()
+        elif command == START:
+            if value != core:
+                core = value
+                use_core(core)
+            status = os.fork()
+            if status == 0:
+                os.setsid()  # a group of its own, so that it can be killed together with what it has started
+                if sandbox:
+                    sandbox.confine()
+                nothing = os.open(os.devnull, os.O_RDWR)
+                for stream in (0, 1, 2):
+                    os.dup2(nothing, stream)
+                os.close(nothing)
+                become(socket.socket(fileno=files[0]))
+            running.add(status)
+            for file in files:
+                os.close(file)
+        else:
+            ended, status = _wait_for(value, kill=command == END)
+            if ended:
+                running.discard(value)
+                if sandbox:
+                    sandbox.ended(value)
+        judge.sendall(ANSWER.pack(number, ended, status))
+
+
+def _wait_for(process: int, *, kill: bool) -> tuple[bool, int]:
+    """Whether a process has ended, and its status or processor time."""
+    if_possible = contextlib.suppress(ProcessLookupError, PermissionError)
+    if kill:
+        with if_possible:
+            os.kill(process, signal.SIGKILL)
+    found, how = os.waitpid(process, 0 if kill else os.WNOHANG)
+    if found:
+        with if_possible:
+            os.killpg(process, signal.SIGKILL)  # what it has started and left
+        return True, os.waitstatus_to_exitcode(how)
+    try:
+        return False, time.clock_gettime_ns(~process << 3 | 2)  # clock_getcpuclockid(3) on Linux
+    except OSError:
+        return False, 0

@@ -1,0 +1,437 @@
+"""One server of the solution, in its own process: it runs what the judge asks for, and reports what goes wrong.
+
+The solution gets objects of the usual classes, each with one change (`_stubs`):
+
+- a ClientEnd encodes and decodes here, and lets the judge transmit the bytes;
+- a Persister sends each save to the judge, in the order of the saves;
+- an ApplyCh hands its messages to the judge, and waits until the service has taken them.
+
+Both sides of a call run the same solution, so a message's class is found by its module and name. If a function of the
+caller has defined it, its statement is executed again (labrun.isolated.server.local_classes).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import io
+import itertools
+import os
+import sys
+import threading
+import traceback
+import types
+import warnings
+from collections.abc import Callable, Iterator
+from operator import attrgetter
+from typing import Any, NoReturn, Protocol
+
+import msgspec
+
+import labgob
+import labrpc
+from labrun import HOME
+from labrun.isolated.protocol import frames as wire
+from labrun.isolated.protocol.attributes import copy_of
+from labrun.isolated.protocol.frames import box, look, unbox
+from labrun.isolated.protocol.message_schema import declare
+from labrun.isolated.server.local_classes import REMEDY, create_local_class
+from labrun.sanitize import MAX_TEXT, shown
+from labrun.solution.locate import Solution
+from raft._harness.thread_report import describe_hang, describe_thread, list_threads
+from raft._harness.threads import Stacks, describe_exception, innermost_line
+
+__tracebackhide__ = True
+
+LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in raft.config
+NOT_THE_STUDENTS = (
+    *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)),
+    str(HOME / "labrun" / "isolated"),
+    str(HOME / "labsim"),
+    str(HOME / "raft" / "api.py"),
+)
+
+
+class Judge(Protocol):
+    """The connection to the judge."""
+
+    idle: list[threading.Thread]  # the threads that wait for a question
+
+    def send(self, frame: wire.Frame) -> None: ...
+
+    def ask(self, question: wire.Call | wire.Put) -> Any:
+        """Send a question, and return the answer."""
+
+    def next_question(self) -> Any: ...
+
+    def reply(self, question: Any, answer: wire.Frame) -> None: ...
+
+    def retire(self) -> None:
+        """Kill has returned: the judge has no further questions."""
+
+    def end(self, *last: wire.Frame) -> NoReturn:
+        """Send the last messages, and exit."""
+
+
+class _Lines(io.RawIOBase):
+    """Sends each line that is written."""
+
+    name = "<stdout>"  # as Python's own has
+
+    def __init__(self, send: Callable[[wire.Frame], None]) -> None:
+        self.rest = b""  # the beginning of a line
+        self._send = send
+        self._mu = threading.RLock()  # a finalizer may print, too
+
+    def writable(self) -> bool:
+        return True
+
+    def fileno(self) -> int:
+        """The process's own stderr, which is /dev/null. faulthandler.enable() needs a file."""
+        return 2
+
+    def write(self, data: Any) -> int:
+        with self._mu:
+            *lines, self.rest = (self.rest + data).split(b"\n")
+            self.rest = self.rest[: 4 * MAX_TEXT]  # the rest of a longer line is left out
+            for line in lines:
+                self._send(wire.Printed(shown(line[: 4 * MAX_TEXT].decode(errors="backslashreplace"))))
+        return len(data)
+
+
+class SolutionServer:
+    """Answers the judge's questions about one server.
+
+    import_module  returns a module that the solution uses: the process's own, or a simulated world's copy
+    verdicts       exceptions that end the process: they are not caught, and not reported
+    see_call       called with each request that the solution sends
+    """
+
+    def __init__(
+        self,
+        import_module: Callable[[str], Any],
+        judge: Judge,
+        me: int,
+        verdicts: tuple[type[Exception], ...] = (),
+        see_call: Callable[[labrpc.Request], None] | None = None,
+    ) -> None:
+        self._import = import_module
+        self._labrpc, self._threading = import_module("labrpc"), import_module("threading")
+        self._judge = judge
+        self._me = me
+        self._verdicts = verdicts
+        self._see_call = see_call
+        self._lines: Any = _Lines(judge.send)
+        self._raft: Any = None  # in lab 2, the solution's module
+        self._service: Any = None  # in lab 3, a ServiceMaker
+        self._parts: list[Any] = []  # the objects with RPC handlers
+        self._handlers: Any = None  # a labrpc.Server
+        self._class = functools.cache(self._find_class)
+        self._answering: dict[int, int] = {}  # by the id of an open question: the ident of the thread that answers it
+        self._reported: BaseException | None = None
+        self._others: list[threading.Thread] = []  # do not run the solution, or were started by its import
+
+    def load(self, question: wire.Load, load: Callable[[Solution], types.ModuleType]) -> None:
+        """Load the solution. From now on, the judge receives its output, its warnings and its exceptions.
+
+        `load` executes a solution, and may raise SolutionError.
+        """
+        sys.stdout = sys.stderr = io.TextIOWrapper(self._lines, "utf-8", "backslashreplace", line_buffering=True)
+        warnings.simplefilter("default")
+        warnings.showwarning = self.show_warning
+        self._threading.excepthook = self.thread_died
+        for module in (self._import("os"), self._import(os.name)):  # os takes _exit from posix
+            module._exit = functools.partial(self._exit, module._exit, os.getpid())
+        sys.breakpointhook = self._breakpoint
+        self._answering[question.id] = self._threading.get_ident()
+        if question.service is None:
+            self._raft = load(question.solution())
+        else:
+            from labrun.isolated.server.service_process import ServiceMaker  # here, as fewer modules start faster
+
+            self._service = ServiceMaker(self._import, self._judge.send)
+            self._service.use(load(question.solution()), load(question.service.solution()))
+
+    def serve(self) -> None:
+        """Make the server when the judge asks for it. Other threads answer all later questions."""
+        threading = self._threading
+        main = threading.current_thread()
+        self._others = [thread for thread in threading.enumerate() if thread is not main]
+        question = self._judge.next_question()
+        answer = self._answer(question)
+        self._others.append(main)
+        self._judge.reply(question, answer)
+        self._start_worker()
+
+    def _start_worker(self) -> None:
+        self._threading.Thread(target=self._work, name=self._labrpc.IDLE_NAME, daemon=True).start()
+
+    def _work(self) -> None:
+        """Answer questions. One thread always waits for the next question."""
+        while True:
+            question = self._judge.next_question()
+            if not self._judge.idle:
+                self._start_worker()
+            answer = self._answer(question)
+            if isinstance(question, wire.Ask) and question.method == "Kill":
+                self._end_after_kill(answer)
+            self._judge.reply(question, answer)
+
+    def busy(self) -> list[threading.Thread]:
+        """The threads that run the solution, without the current one and those that were started by its import."""
+        threading = self._threading
+        others = [threading.current_thread(), *self._others, *self._judge.idle]
+        return [thread for thread in threading.enumerate() if thread not in others]
+
+    def describe_threads(self, question: wire.Where, stacks: Stacks) -> wire.Threads:
+        """Answer where the threads are, given their stacks."""
+        busy = stacks.busy()
+        places = [shown(describe_thread(thread)) for thread in busy]
+        hanging = self._answering.get(question.unanswered, 0)
+        text = describe_hang(hanging, busy) or "\n".join(list_threads(places))
+        own_locks: list[Any] = [
+            (shown(thread), shown(lock), *((shown(at.file), at.line, shown(at.function)) for at in waits_and_holds))
+            for thread, lock, *waits_and_holds in stacks.self_deadlocks()
+        ]
+        return wire.Threads(question.id, shown(text, wire.MAX_REPORT), places[: wire.MAX_THREADS], own_locks[:20])
+
+    def _end_after_kill(self, answer: wire.Frame) -> NoReturn:
+        """Let the solution's threads end after Kill, report those that do not, and exit."""
+        self._judge.retire()
+        leaks = self._import("raft._harness.leaks")
+        left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
+        excused = self._service.threads_without_kill() if self._service else []
+        with warnings.catch_warnings(record=True) as found:
+            warnings.simplefilter("always")
+            list(leaks.warn_of_leaks([thread for thread in left if thread not in excused]))
+        complaints = [wire.Complaint("LeakWarning", shown(str(warning.message)), "", 0) for warning in found]
+        self.end(*complaints, answer)
+
+    def end(self, *last: wire.Frame) -> NoReturn:
+        """Send the rest of the output and the last messages, and exit."""
+        self.end_line()
+        self._judge.end(*last)
+
+    def end_line(self) -> None:
+        """Send the last line of the output, which may have no newline."""
+        with contextlib.suppress(Exception):  # the solution may have replaced or closed it
+            sys.stdout.flush()
+        if self._lines.rest:
+            self._lines.write(b"\n")
+
+    def _answer(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle) -> wire.Frame:
+        """Let the solution do what the judge asks for."""
+        value: bytes | None
+        self._answering[question.id] = self._threading.get_ident()
+        try:
+            match question:
+                case wire.Handle():
+                    args_type = self._class(question.svc_meth, *question.args_type)
+                    reply_type = self._class(question.svc_meth, *question.reply_type)
+                    request = self._labrpc.Request(None, question.svc_meth, args_type, question.request, reply_type)
+                    value = self._handlers.dispatch(request)
+                case wire.Ask():
+                    if question.method == "Kill" and self._service:
+                        self._service.before_kill()
+                    result = getattr(self._parts[question.part], question.method)(*unbox(question.args))
+                    if question.method not in (*wire.METHODS, *wire.CLERK_METHODS):  # a course's own test calls it
+                        result = copy_of(result)
+                    # labgob encodes no named tuple.
+                    value = box(tuple(result) if isinstance(result, tuple) else result)
+                case wire.Read():
+                    return self._read_attribute(question)
+                case wire.Make():
+                    value = self._make_server(question)
+            return wire.Done(question.id, value)
+        except self._verdicts:
+            raise
+        except (Exception, SystemExit) as e:
+            if not isinstance(question, wire.Handle):
+                what, tb = describe_exception(e), e.__traceback__
+                return wire.Raised(question.id, shown(what), shown(innermost_line(tb)), _traceback(e, tb))
+            if isinstance(e, self._labrpc.LabrpcError):
+                return wire.Mistake(question.id, shown(str(e), 5 * MAX_TEXT))
+            self.handler_died(question.svc_meth, e)
+            return wire.Done(question.id, None)
+        finally:
+            del self._answering[question.id]
+
+    def _read_attribute(self, question: wire.Read) -> wire.Frame:
+        try:
+            value = getattr(self._parts[question.part], question.name)
+        except AttributeError as e:
+            return wire.Mistake(question.id, shown(str(e)))
+        return wire.Done(question.id, None if callable(value) else box(copy_of(value), wire.MAX_ATTRIBUTE))
+
+    def _make_server(self, question: wire.Make) -> bytes:
+        end, persister, apply_channel = _stubs(self._import, self._judge, self._see_call)
+        ends = [end(i) for i in range(question.n)]
+        saved = persister(question.state, question.snapshot)
+        self._handlers = self._labrpc.MakeServer()
+        if self._service:
+            self._parts = self._service.make(ends, self._me, saved, question.maxraftstate)
+        else:
+            self._parts = [self._raft.Make(ends, self._me, saved, apply_channel())]
+        made = []
+        for part in self._parts:
+            service = self._labrpc.MakeService(part)
+            self._handlers.AddService(service)
+            methods = [name for name in wire.METHODS if callable(getattr(part, name, None))]
+            made.append(wire.Made(service.name[:200], methods, look(part)))
+        return msgspec.msgpack.encode(made)
+
+    def handler_died(self, svc_meth: str, e: BaseException) -> None:
+        thread = self._threading.current_thread()
+        name, thread.name = thread.name, f"RPC handler {svc_meth}"
+        self._labrpc._report(e)
+        thread.name = name
+
+    def _find_class(self, svc_meth: str, module: str, qualname: str) -> type:
+        # A class that a function has created may name a wrong module.
+        with contextlib.suppress(ImportError, AttributeError):
+            found = attrgetter(qualname)(self._import(module))
+            if isinstance(found, type):
+                return found
+        for cls in reversed(list(_subclasses(object))):  # the newest first
+            if (cls.__module__, cls.__qualname__) == (module, qualname):
+                return cls
+        if module in sys.modules and (created := create_local_class(sys.modules[module], qualname)):
+            return created
+        raise self._labrpc.LabrpcError(
+            f"labrpc: {svc_meth} was called with an object of the class {qualname} of {module}, which server "
+            f"{self._me} cannot find: {REMEDY}"
+        )
+
+    # --- what the judge reports for the solution ---
+
+    def thread_died(self, args: threading.ExceptHookArgs) -> None:
+        """threading.excepthook."""
+        e = args.exc_value
+        # labrpc reports a mistake, and raises it in the caller's thread, too. SystemExit ends only its thread.
+        if e is None or e is self._reported or isinstance(e, (*self._verdicts, SystemExit)):
+            return
+        self._reported = e
+        name, what, tb = args.thread.name if args.thread else "unknown", describe_exception(e), args.exc_traceback
+        self._judge.send(wire.Died(shown(name), shown(what), shown(innermost_line(tb)), _traceback(e, tb)))
+
+    def _exit(self, exit_process: Callable[[int], NoReturn], server: int, status: int) -> NoReturn:
+        """Replaces os._exit. A process that the solution has forked ends without a report."""
+        if os.getpid() == server:
+            self._end_at_call(f"os._exit({status}) was called, which ends the whole program in the lab")
+        exit_process(status)
+
+    def _breakpoint(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Replaces sys.breakpointhook."""
+        self._end_at_call(
+            "breakpoint() was called: the debugger needs a run without --isolate; otherwise remove the call"
+        )
+
+    def _end_at_call(self, problem: str) -> NoReturn:
+        """End the process because of a call of the solution, and tell the judge its line."""
+        caller, threads = sys._getframe(2), self._import("raft._harness.threads")
+        place = threads.Place(caller.f_code.co_name, caller.f_code.co_filename, caller.f_lineno)
+        self.end(wire.Verdict("exit", f"{problem}\n{shown(str(place))}"))
+
+    def show_warning(
+        self, message: Warning | str, category: type[Warning], filename: str, lineno: int, *_: Any, **__: Any
+    ) -> None:
+        """warnings.showwarning."""
+        if filename.startswith(NOT_THE_STUDENTS):
+            filename, lineno = "", 0
+        about = [str(getattr(message, name, ""))[:200] for name in ("kind", "cls", "field")]
+        self._judge.send(
+            wire.Complaint(shown(category.__name__, 200), shown(str(message)), shown(filename), lineno, *about)
+        )
+
+
+def _subclasses(cls: type) -> Iterator[type]:
+    subclasses: list[type] = type.__subclasses__(cls)
+    for subclass in subclasses:
+        yield subclass
+        yield from _subclasses(subclass)
+
+
+def _stubs(
+    import_module: Callable[[str], Any], judge: Judge, see_call: Callable[[labrpc.Request], None] | None
+) -> tuple[type, type, type]:
+    """The classes of the server's peers, its persister and its applyCh."""
+    labrpc, api, persister = map(import_module, ("labrpc", "raft.api", "raft.persister"))
+    ids = itertools.count()
+    declared: set[type] = set()
+
+    def name_of(cls: type) -> wire.Class:
+        """The name of a message's class. Declare the class to the judge before its first message."""
+        name = cls.__module__, cls.__qualname__
+        if cls not in declared:
+            judge.send(declare(name, cls))
+            declared.add(cls)  # only now, because another thread may send such a message at once
+        return name
+
+    class ClientEnd(labrpc.ClientEnd):  # type: ignore[misc,name-defined]
+        def __init__(self, server: int) -> None:
+            self.endname = self._server = server
+
+        def __repr__(self) -> str:
+            return f"<ClientEnd to server {self._server}>"
+
+        def carry(self, request: Any) -> Any:
+            if see_call is not None:
+                see_call(request)
+            args_type, reply_type = name_of(request.args_type), name_of(request.reply_type)
+            answer = judge.ask(wire.Call(next(ids), self._server, request.method, args_type, request.args, reply_type))
+            if isinstance(answer, wire.Mistake):
+                raise labrpc.LabrpcError(answer.text)
+            return answer.value
+
+    class Persister(persister.Persister):  # type: ignore[misc,name-defined]
+        def __init__(self, state: bytes, snapshot: bytes) -> None:
+            super().__init__()
+            self._raftstate, self._snapshot = state, snapshot
+
+        def SaveRaftState(self, state: Any) -> None:
+            with self._mu:
+                self._raftstate = bytes(state)
+                judge.send(wire.Save(self._raftstate, None))
+
+        def SaveStateAndSnapshot(self, state: Any, snapshot: Any) -> None:
+            with self._mu:
+                self._raftstate, self._snapshot = bytes(state), bytes(snapshot or b"")
+                judge.send(wire.Save(self._raftstate, self._snapshot))
+
+    class ApplyCh(api.ApplyCh):  # type: ignore[misc,name-defined]
+        def put(self, msg: Any, block: bool = True, timeout: float | None = None) -> None:
+            odd = None
+            if not (hasattr(msg, "CommandValid") and hasattr(msg, "SnapshotValid")):
+                odd, msg = look(msg), api.ApplyMsg()
+            timeout = timeout if block else 0
+            snapshot = getattr(msg, "Snapshot", b"")
+            put = wire.Put(
+                next(ids),
+                None if timeout is None else min(max(0.0, timeout), wire.MAX_TIMEOUT),
+                odd,
+                bool(msg.CommandValid),
+                box(getattr(msg, "Command", None)),
+                getattr(msg, "CommandIndex", 0),
+                bool(msg.SnapshotValid),
+                None if snapshot is None else bytes(snapshot),
+                getattr(msg, "SnapshotTerm", 0),
+                getattr(msg, "SnapshotIndex", 0),
+            )
+            if judge.ask(put).value is None:
+                raise import_module("queue").Full
+
+    return ClientEnd, Persister, ApplyCh
+
+
+# --- exceptions and places -----------------------------------------------------------------------------------------
+
+
+def _traceback(e: BaseException, tb: types.TracebackType | None) -> str:
+    """The traceback, reduced to the submission's lines where it has some."""
+    whole = traceback.TracebackException(type(e), e, tb)
+    part: traceback.TracebackException | None = whole
+    while part:
+        students = [line for line in part.stack if not line.filename.startswith(NOT_THE_STUDENTS)]
+        part.stack = traceback.StackSummary.from_list(students or part.stack)
+        part = part.__cause__ or part.__context__
+    return shown("".join(whole.format()), 5 * MAX_TEXT)

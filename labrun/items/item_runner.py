@@ -1,0 +1,330 @@
+"""Run the test of one pytest item, and report it.
+
+    runner = LabTestRunner(function, trial)  # reads the settings of the run
+    with runner.active():
+        runner.run()                         # raises what the test raises
+        runner.report(report, call)          # adds the trial's record to pytest's report
+
+Import this module only when lab tests run, because it imports the lab, the simulator and all checks.
+"""
+
+from __future__ import annotations
+
+import warnings
+from abc import ABC, abstractmethod
+from bdb import BdbQuit
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from labrun import HOME
+from labrun.command_line import pytest_internals
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import ALL_PARTS, FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
+from labrun.items import interrupted_trials
+from labrun.items.refused_by_graders import warn_of_refused_classes
+from labrun.items.trial_report import TrialReport
+from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
+from labrun.report import MOST_JOURNALS, cut
+from labrun.sanitize import shown
+from labrun.solution.locate import find
+from labrun.solution.service import find_service, needs_service
+from labrun.trials.evidence import causes_of
+from labrun.trials.real_time import RealTrial
+from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
+from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
+from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
+from labrun.watchers.rule_check import RuleCheck
+from labsim.scheduler.thread_dump import is_library
+
+if TYPE_CHECKING:
+    from raft.config import Config
+
+__tracebackhide__ = True
+
+MAX_OUTPUT = 20_000  # characters in each section of captured output
+MAX_WARNINGS = 10  # in a trial's record
+RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
+
+FAILURES = pytest.StashKey[Counter[Kind]]()  # how many failures of each kind this process has seen
+
+
+class ItemRunner(ABC):
+    """Runs one pytest item: a trial of a lab test, or a search for a failing scenario (--hunt)."""
+
+    execution: RealTrial | VirtualTrial  # runs the test function, and keeps what the report needs
+
+    def __init__(self, item: pytest.Item, node: NodeId, settings: Settings) -> None:
+        self.item = item
+        self.node = node
+        self.settings = settings
+        self.lines: list[str] = []  # printed by the lab
+        self.caught_warnings: Sequence[warnings.WarningMessage] = ()
+        self.recorded_warnings: list[str] = []
+        self.which_half = ""  # the result of --which-half
+
+    @abstractmethod
+    def run(self) -> None:
+        """Run the test. Raises what the test raises."""
+
+    def record(self, report: pytest.TestReport, error: BaseException | None) -> Record:
+        """The outcome of the trial; `error` is what the test raised."""
+        figures = self.execution.trial.figures if self.execution.trial else None
+        failed = error is not None  # not `bool(error)`: a solution's exception may define `__bool__`
+        rules = self.rules(failed=failed)
+        return Record(
+            nodeid=report.nodeid,
+            test=self.node.test,
+            trial=self.node.trial,
+            seed=self.execution.seed,
+            mode=self.settings.mode,
+            isolated=self.settings.isolate,
+            outcome="failed" if failed else "passed",
+            cause=cause_of(error) if error is not None else "",
+            message=message_of(error) if error is not None else "",
+            causes=self.likely_causes(error) if failed else (),
+            broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
+            unchecked=tuple(map(shown, rules.monitor.unchecked)) if rules else (),
+            **(vars(figures) if figures else {}),
+            elapsed=round(report.duration, 3),
+            repeat=repeat_command(self.item.config, self.settings, self.node, self.item.path),
+            lines=tuple(self.lines),
+            warnings=tuple(dict.fromkeys(self.recorded_warnings))[:MAX_WARNINGS],
+        )
+
+    def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
+        """Complete pytest's report of the item's setup, call or teardown. The call's report describes the trial."""
+        report.sections = [(title, cut(text, MAX_OUTPUT)) for title, text in report.sections]
+        if report.when != "call":
+            return
+        error = call.excinfo.value if call.excinfo else None
+        record = self.record(report, error)
+        TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
+
+    def report_ctrl_c(self, error: KeyboardInterrupt) -> None:
+        """Leave the picture or the columns of the running trial for the terminal, if the user has asked for them."""
+        config, s = self.item.config, self.settings
+        if self.execution.journal is None or not (s.picture or s.columns):
+            return
+        record = Record(
+            nodeid=self.item.nodeid,
+            test=self.node.test,
+            trial=self.node.trial,
+            seed=self.execution.seed,
+            mode=s.mode,
+            outcome="failed",
+            message="interrupted by Ctrl-C",
+            repeat=repeat_command(config, s, self.node, self.item.path),
+        )
+        interrupted_trials.save(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
+
+    def rules(self, *, failed: bool) -> RuleCheck | None:
+        """The check of the paper's rules, or None if the trial was not checked.
+
+        With --paper, the rules are checked during the trial. Otherwise they are checked afterwards, from the journal.
+        That takes time, so it is done only for failures and for tests with a single trial.
+        """
+        run = self.execution
+        if run.rules is None and run.journal is not None and (failed or self.settings.trials == 1):
+            run.rules = RuleCheck.afterwards(run.journal, self.node.test, virtual=self.settings.sim)
+        return run.rules
+
+    def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
+        """Return likely causes of the failure; `error` is what the test raised. Most need the journal."""
+        rules = self.rules(failed=True)
+        causes = causes_of(self.execution, self.caught_warnings, rules.broken if rules else [], error)
+        loop = self.execution.busy_loop if error is not None else None  # after a pass it is a warning
+        return tuple(filter(None, (self.which_half, loop and shown(loop.message), *causes)))
+
+    def warn(self, warning: str) -> None:
+        """Show a warning about a trial that has passed, and keep it for the record."""
+        self.print_line(f"  warning: {warning}")
+        self.recorded_warnings.append(warning)
+
+    def print_line(self, line: str) -> None:
+        """Show a line in the terminal, and keep it for the record."""
+        self.lines.append(line)
+        terminal = self.item.config.pluginmanager.getplugin("lab terminal")
+        if terminal is not None:  # None in an xdist worker: the controlling process prints the record's lines
+            terminal.show(line, self.item.nodeid)
+
+
+class LabTestRunner(ItemRunner):
+    """Runs one trial of a lab test, on real threads, in virtual time or with isolated servers."""
+
+    item: pytest.Function
+
+    def __init__(self, item: pytest.Function, trial: int) -> None:
+        part = next((marker.name for marker in item.iter_markers() if marker.name in ALL_PARTS), "")
+        run_settings = get_settings(item.config)
+        hunt_marker = item.get_closest_marker("hunt")  # on a test that --hunt has written
+        if hunt_marker:
+            run_settings = hunt_test_settings(run_settings, hunt_marker)
+        super().__init__(item, NodeId(item.originalname, part, trial), run_settings)
+        pytest_internals.hide_frames(item, is_library)
+        self.execution = self._make_execution(run_settings, self.print_line)
+
+    def _make_execution(self, s: Settings, out: Callable[[str], None]) -> RealTrial | VirtualTrial:
+        what = s.solution, self.item.path, self.node.test, s.seeds.of(self.node.trial), out
+        service = None
+        if needs_service(self.node.test, [self.item.path]):
+            service = s.service or find_service("kvraft", self.item.config.rootpath)
+        if not s.sim and not s.isolate:
+            return RealTrial(*what, paper=s.paper, service=service)
+        kind = VirtualTrial
+        if s.isolate:
+            from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
+
+            kind = IsolatedTrial if s.sim else RealTimeIsolatedTrial
+        return kind(
+            *what,
+            paper=s.paper,
+            service=service,
+            schedule=s.schedule,
+            race_share=s.race_share,
+            keep_journal=s.trials == 1 or s.sim_check or s.columns,
+            rules_first=self.item.get_closest_marker("hunt") is not None,
+        )
+
+    @contextmanager
+    def active(self) -> Iterator[None]:
+        """A context in which to run and report the trial.
+
+        At the end, the trial's servers and journal are released: pytest keeps its items until the session ends.
+        """
+        is_worker = hasattr(self.item.config, "workerinput")
+        no_breakpoint = breakpoint_refused(lambda: self.execution.trial) if is_worker else nullcontext()
+        pause = paused_garbage_collector() if self.settings.sim else nullcontext()
+        with exit_refused(lambda: self.execution.trial), no_breakpoint, pause:
+            yield
+            if self.execution.trial:
+                self.settings.leaked += self.execution.trial.leaked
+            self.execution.trial = self.execution.calls = self.execution.rules = self.execution.journal = None
+            self.caught_warnings = ()
+
+    def make_config_for_fixture(self, *args: Any, **kwargs: Any) -> Config:
+        """Create servers for another fixture. Fixtures run before the test, and a simulated world only during it."""
+        if not isinstance(self.execution, RealTrial):
+            raise RuntimeError("a fixture can call make_config on real threads only: remove --sim or --isolate")
+        return self.execution.make_config(*args, **kwargs)
+
+    def run(self) -> None:
+        try:
+            with warnings.catch_warnings(record=True) as caught:
+                self._run_and_check()
+        except Exception as e:
+            if _is_debugger_exit(e):
+                pytest.exit("Quitting debugger")
+            raise
+        finally:
+            self.caught_warnings = caught
+            for w in caught:
+                if w.category.__name__ in RECORDED_WARNINGS:
+                    self.recorded_warnings.append(shown(f"{w.category.__name__}: {w.message}"))
+                warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
+
+    def _run_and_check(self) -> None:
+        """Run the test. If it passes, print which of the paper's rules were broken."""
+        try:
+            self._run_test(self.execution)
+        except Exception as e:
+            if not _is_debugger_exit(e):
+                self._examine_failure(e)
+            raise
+        rules = self.rules(failed=False)
+        if rules and self.settings.paper:
+            for line in rules.lines():
+                self.print_line(f"  paper: {line}")
+        elif rules:
+            for broken in rules.broken:
+                self.warn(f"the paper forbids this: {broken.message}")
+        for warning in rules.warnings if rules else ():
+            self.warn(warning)
+        if self.execution.busy_loop:
+            self.warn(shown(self.execution.busy_loop.message))
+        if self.settings.trials == 1:
+            if any(line.strip().startswith(LAB_WARNING) for line in self.lines):
+                for cause in self.likely_causes():
+                    self.print_line(f"    likely cause: {cause}")
+            if self.execution.journal is not None and not (self.settings.isolate or self.settings.sim_check):
+                warn_of_refused_classes(self.item, self.execution.journal, self._run_isolated)
+
+    def _run_isolated(self) -> None:
+        """Run the test again as graders do, in virtual time, and print nothing. Raises what the test raises."""
+        with no_output():
+            self._run_test(self._make_execution(replace(self.settings, sim=True, isolate=True), lambda line: None))
+
+    def _run_test(self, execution: RealTrial | VirtualTrial) -> None:
+        test = self.item.obj
+        fixtures = pytest_internals.fixture_arguments(self.item)
+        if isinstance(execution, VirtualTrial):
+            execution.fixtures = {name: value for name, value in fixtures.items() if name != FIXTURE}
+            if self.item.cls is not None:
+                execution.instance = self.item.cls.__qualname__, vars(self.item.instance)
+            execution.run_and_check(repeatable=self.settings.sim_check and execution is self.execution)
+            return
+        execution.run(
+            lambda make_config: test(**(fixtures | {FIXTURE: make_config} if FIXTURE in fixtures else fixtures))
+        )
+        if execution.rules:
+            execution.rules.check()
+
+    def _examine_failure(self, error: Exception) -> None:
+        """Run the test again where that explains a failure. Only the first failures of each kind are worth the time."""
+        kind = Kind.of(self.node.test, cause_of(error), message_of(error))
+        failures = self.item.config.stash.setdefault(FAILURES, Counter())
+        failures[kind] += 1
+        if self.settings.trials > 1:
+            self._limit_journals(error, failures[kind])
+        if self.settings.which_half and self.execution.service and self.execution.trial and failures[kind] == 1:
+            if self.item.config.pluginmanager.hasplugin("timeout"):
+                self.item.ihook.pytest_timeout_cancel_timer(item=self.item)  # its limit is meant for one trial
+            self.which_half = compare_halves(self._first_failure_of)
+
+    def _first_failure_of(self, half: Half) -> int | None:
+        """Run the test with one half of the user's solution. Return the first seed that fails, or None."""
+        s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
+        if half == "Raft":
+            s.service = find_service(str(REFERENCE_SERVICE), HOME)
+        else:
+            s.solution = find(str(REFERENCE_RAFT), HOME)
+        for first in range(s.seeds.first, s.seeds.first + TRIALS):
+            execution = self._make_execution(replace(s, seeds=Seeds(first)), lambda line: None)
+            try:
+                with no_output():
+                    self._run_test(execution)
+            except Exception:
+                return execution.seed
+        return None
+
+    def _limit_journals(self, error: Exception, number: int) -> None:
+        """Keep a journal only for the first failures of each kind; `number` counts those of this kind.
+
+        Trials in virtual time run without a journal. The first failures are repeated to record one.
+        """
+        if number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
+            self.execution.journal = None
+        elif (
+            self.settings.sim
+            and self.execution.journal is None
+            and isinstance(self.execution, VirtualTrial)
+            and self.execution.trial
+            and cause_of(error) not in COSTLY  # the repetition would take seconds or minutes, too
+        ):
+            difference = self.execution.repeat_with_journal(error)
+            if difference:
+                self.execution.journal_error = (
+                    f"The trial was repeated to record its journal, but it ended differently: {difference}.\n"
+                    "A seed repeats a trial exactly, unless the solution has another source of randomness. "
+                    "--sim-check finds it; if it finds none, please report this."
+                )
+
+
+def _is_debugger_exit(error: Exception) -> bool:
+    """Whether the user has quit a debugger, in the test's thread or (as the cause of `error`) in another one."""
+    return isinstance(error, BdbQuit) or isinstance(error.__cause__, (BdbQuit, pytest.exit.Exception))

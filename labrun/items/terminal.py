@@ -1,0 +1,239 @@
+"""Show lab tests in the terminal: the lab's own lines in a single run, or a table and the failures of trials."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+import webbrowser
+from collections.abc import Generator, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from labrun import HOME
+from labrun.command_line import pytest_internals
+from labrun.command_line.collection import explain_empty_selection
+from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.seeds import save_seeds
+from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder
+from labrun.items import interrupted_trials
+from labrun.record import NodeId, Record, without_numbers
+from labrun.trials_table import counted, repeat_lines, shown_seeds, trials_table
+
+if TYPE_CHECKING:
+    from labrun.report import Report
+
+
+class Terminal:
+    """A plugin for the controlling process. It does nothing in a run without lab tests."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self.config = config
+        self.records: list[Record] = []
+        self.report: Report | None = None  # with --report
+        self._has_begun = False
+        self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
+
+    def show(self, line: str, nodeid: str, **markup: bool) -> None:
+        """Print a line about the test `nodeid`, in a single run only. It is never captured."""
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        if reporter is None or get_settings(self.config).trials > 1:
+            return
+        pytest_internals.hide_percentage(reporter)  # these lines show the progress, and it looks like a score
+        capture = self.config.pluginmanager.getplugin("capturemanager")
+        with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
+            if reporter.currentfspath is not self._file_of_line:
+                reporter.ensure_newline()
+            reporter.write(f"{line}\n", flush=True, **markup)
+            # pytest prints a file's name when it differs from `currentfspath`.
+            self._file_of_line = reporter.currentfspath = self.config.rootpath / nodeid.partition("::")[0]
+
+    def pytest_sessionstart(self) -> None:
+        """Begin the report of `--report`."""
+        folder = report_folder(self.config)
+        if folder is None or self.config.option.collectonly:
+            return
+        from labrun.report import Report, ReportError
+
+        s = get_settings(self.config)
+        fields = {"solution": s.solution.what, "seed": s.seeds.first, "trials_asked": s.trials, "mode": s.mode}
+        try:
+            self.report = Report(folder, s.solution.place, **fields, race=s.race_share is not None)
+        except ReportError as e:
+            raise pytest.UsageError(str(e)) from None
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids: list[str]) -> None:
+        """Read the settings if there are lab tests, which only the workers of xdist find out."""
+        if any(map(NodeId.parse, ids)):
+            get_settings(self.config)
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        """Before the first test, save the seed because the run may be killed, and explain today's names of parts."""
+        s = existing_settings(self.config)
+        if s is None or self._has_begun:
+            return
+        self._has_begun = True
+        save_seeds(self.config, s.seeds)
+        self._write_note(note_for_service_test(self.config, nodeid))
+
+    def _write_note(self, note: str | None) -> None:
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        if reporter and note:
+            reporter.write_line(note, yellow=True)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        record: Record | None = getattr(report, "lab", None) or self._record_without_trial(report)
+        if record is None:
+            return
+        if hasattr(report, "node"):  # from a worker of xdist
+            for line in record.lines:
+                self.show(line, report.nodeid)
+        if report.failed:
+            self.show(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
+            self.show(f"    {record.message}", report.nodeid)
+            for cause in record.causes:
+                self.show(f"    likely cause: {cause}", report.nodeid)
+        self.records.append(self.report.add(report, record) if self.report else record)
+
+    def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
+        """Make the record of a lab test whose process has ended or whose fixtures have failed."""
+        node = NodeId.parse(report.nodeid)
+        s = existing_settings(self.config)
+        if report.outcome != "failed" or report.when in ("call", "teardown") or not node or not s:
+            return None
+        if report.when == "setup":
+            cause, message = "harness", report.longreprtext.strip().rpartition("\n")[2]
+        else:
+            cause, message = "exit", "the process ended while the test ran"
+        record = report.lab = Record(  # type: ignore[attr-defined]
+            nodeid=report.nodeid,
+            test=node.test,
+            trial=node.trial,
+            seed=s.seeds.of(node.trial),
+            mode=s.mode,
+            outcome="failed",
+            cause=cause,  # type: ignore[arg-type]
+            message=message,
+            repeat=repeat_command(self.config, s, node, self.config.rootpath / report.nodeid.partition("::")[0]),
+        )
+        return record
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self.records:
+            save_seeds(self.config, get_settings(self.config).seeds, self.records)
+        elif not session.testscollected:  # also if pytest has refused a marker such as 3C
+            self._explain_empty_selection(session.exitstatus)
+
+    def _explain_empty_selection(self, exitstatus: int) -> None:
+        has_settings = existing_settings(self.config) is not None
+        if not (has_settings or self.config.rootpath == HOME):
+            return
+        note = note_for_empty_selection(self.config)
+        if note is None and has_settings and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            note = "\n".join(explain_empty_selection(self.config))
+        self._write_note(note)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_terminal_summary(self) -> Generator[None]:
+        """Shorten pytest's list of failures, and add the lab's summary below it."""
+        reporter, s = self.config.pluginmanager.getplugin("terminalreporter"), existing_settings(self.config)
+        if reporter is None:
+            return (yield)
+        if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
+            reporter.currentfspath = None  # the cursor is at the beginning of a line already
+        with _one_report_of_each_kind(reporter, s) if s and self.records else contextlib.nullcontext():
+            yield
+        if s and s.trials > 1 and self.records:
+            self._show_trials(reporter)
+        interrupted = interrupted_trials.load(self.config)
+        for trial in interrupted:
+            reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
+            for title, text in _coloured(trial.sections) if reporter.hasmarkup else trial.sections:
+                reporter.write_sep("-", title)
+                reporter.write_line(text)
+        if s and s.picture and (self.records or interrupted):
+            failed_first = sorted(self.records, key=lambda r: r.passed)
+            self._show_picture(reporter, [*(t.picture for t in interrupted), *(r.picture for r in failed_first)])
+
+    def _show_trials(self, reporter: pytest.TerminalReporter) -> None:
+        """Print the table of trials, and all failures."""
+        seeds = sorted({record.seed for record in self.records})
+        is_range = len(seeds) > 1 and seeds == list(range(seeds[0], seeds[-1] + 1))
+        listed = f"seeds {seeds[0]} to {seeds[-1]}" if is_range else shown_seeds(seeds)
+        reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {listed}")
+        for line in [*trials_table(self.records), "", *repeat_lines(self.records)]:
+            reporter.write_line(line)
+
+    def _show_picture(self, reporter: pytest.TerminalReporter, pictures: list[str | None]) -> None:
+        """Open the first picture that exists, and print its path."""
+        name = next(filter(None, pictures), None)
+        if name is None:
+            reporter.write_line("no picture: no test has created its servers")
+            return
+        picture = ((report_folder(self.config) or Path()) / name).resolve()
+        opened = _has_display() and webbrowser.open(picture.as_uri())
+        reporter.write_line(f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}")
+
+
+@contextlib.contextmanager
+def _one_report_of_each_kind(reporter: pytest.TerminalReporter, s: Settings) -> Iterator[None]:
+    """Let pytest print a full report only for the first failure of each kind."""
+    failed = reporter.stats.get("failed", [])
+    shown = _first_of_each_kind(failed)
+    for report in failed:
+        if report not in shown:
+            pytest_internals.show_in_summary_only(report)
+        elif s.columns and reporter.hasmarkup:
+            report.sections = _coloured(report.sections)
+    if s.trials > 1 and failed:
+        reporter.stats["failed"] = shown  # after many trials, the others have no line in the short summary either
+    yield
+    if failed:
+        reporter.stats["failed"] = failed
+
+
+def _coloured(sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
+    from labrun.items.trial_report import colour_columns  # not above, because it imports the whole lab
+
+    return colour_columns(sections)
+
+
+def _first_of_each_kind(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
+    """The reports to print in full. Each names the other tests that failed for the same reason."""
+    kinds: dict[object, list[pytest.TestReport]] = {}
+    for report in failed:
+        kinds.setdefault(_reason(report), []).append(report)
+    for first, *others in kinds.values():
+        names = {report.lab.test: None for report in others if hasattr(report, "lab")}
+        names.pop(first.lab.test if names else "", None)
+        if names:
+            first.sections = [*first.sections, ("the same failure", f"also in {', '.join(names)}")]
+    return [reports[0] for reports in kinds.values()]
+
+
+def _reason(report: pytest.TestReport) -> object:
+    """A value that is equal for failures with the same reason.
+
+    An exception at the same line of the solution is the same failure in every test.
+    """
+    record: Record | None = getattr(report, "lab", None)
+    if record is None:
+        return id(report)
+    if not record.rpcs:  # the servers did not even start
+        return record.cause, without_numbers(record.message)
+    chain = getattr(report.longrepr, "chain", None)
+    if record.cause == "died" and chain and chain[0][1]:
+        crash = chain[0][1]
+        return crash.path, crash.lineno, crash.message.partition(":")[0]
+    return record.kind[1:] if record.cause == "died" else record.kind  # a server process reports no line
+
+
+def _has_display() -> bool:
+    """Whether a graphical browser can open. Without a display, `webbrowser` would start one in the terminal."""
+    names = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
+    return sys.platform in ("win32", "darwin") or any(map(os.environ.get, names))

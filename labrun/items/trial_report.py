@@ -1,0 +1,255 @@
+"""Report a finished trial: write its journal and picture, and complete pytest's report.
+
+This happens in the process that ran the trial. With xdist, only pytest's report and the record in it reach the
+controlling process.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
+from labrun.items.interrupted_trials import InterruptedTrial
+from labrun.record import Cause, Record, facts_of
+from labrun.solution.locate import SolutionError
+from labrun.solution.shared_state import shared
+from labrun.trials.trial_run import TrialRun
+from labrun.trials.virtual_time import RaceFound
+from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
+from labrun.version import digest_of
+from labrun.watchers.rule_check import PaperBroken
+from labwatch import Journal
+from labwatch.picture import page, write
+from labwatch.views.step_log import shorten_log
+from labwatch.views.text_timeline import columns, painted
+
+COLUMNS = "what happened"  # the title of the section that --columns adds
+MAX_RACES = 10  # described in full
+MAX_COLUMNS_LINES = 60  # the last lines of --columns
+MAX_COMPARED = 10  # lines of a log
+HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
+ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
+BEFORE_THREADS = "; its threads are"  # ends the line that raft.config writes when a test fails
+THREAD_LINE = re.compile(r" *[\d.]+ s {6}")
+COLUMN_WIDTH = 40  # characters for each server in a text file
+
+Section = tuple[str, str]  # title and text
+
+
+class TrialReport:
+    """The report of a trial that has ended. `error` is what the test raised."""
+
+    def __init__(
+        self, config: pytest.Config, settings: Settings, run: TrialRun, record: Record, error: BaseException | None
+    ) -> None:
+        self._config = config
+        self._settings = settings
+        self._record = record
+        self._error = error
+        self._trial = run.trial
+        self._journal = run.journal  # None if the test created no servers, or after many similar failures
+        self._races = run.races
+        self._service = run.service
+        self._rules = run.rules
+        self._journal_error = run.journal_error  # why the journal or its file is missing
+        self._picture_error = ""  # why the picture is missing
+
+    def complete(self, report: pytest.TestReport) -> None:
+        """Write the trial's files, and add its record to pytest's report, with sections that explain a failure."""
+        if self._journal is not None and (report.failed or self._settings.picture):
+            self._write_files(self._journal)
+        if report.failed:
+            if isinstance(self._error, (RaceFound, PaperBroken, SolutionError)):
+                report.longrepr = str(self._error)  # the traceback contains only lines of the harness
+            elif ONLY_HARNESS in report.longreprtext and self._error and not self._error.__cause__:
+                report.longrepr = f"{type(self._error).__name__}: {self._error}"
+            report.sections = [(title, text) for title, text in self._sections(report.sections) if text]
+        report.lab = self._record  # type: ignore[attr-defined]
+
+    def after_ctrl_c(self) -> InterruptedTrial:
+        """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
+        if self._journal is not None and self._settings.picture:
+            self._write_picture(self._journal)
+        sections = [
+            (COLUMNS, self._columns()),
+            ("no picture", self._picture_error),
+            ("repeat with", self._record.repeat),
+        ]
+        return InterruptedTrial(
+            self._record.test, self._record.seed, [s for s in sections if s[1]], self._record.picture
+        )
+
+    def _write_files(self, journal: Journal) -> None:
+        """Write the journal of a failure with --report, and the picture with --report or --picture.
+
+        An error must not end the run. The report names it.
+        """
+        folder = report_folder(self._config)
+        reported = folder is not None and not self._record.passed
+        if folder and reported:
+            try:
+                self._record = self._record.changed(journal=self._write_journal(journal, folder))
+            except Exception as e:
+                self._journal_error = _describe_error(e)
+        if reported or self._settings.picture:
+            self._write_picture(journal)
+
+    def _write_picture(self, journal: Journal) -> None:
+        folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
+        try:
+            path = (folder or picture_folder(self._config)) / name
+            write(path, page(journal.lines(**self._header)))
+            self._record = self._record.changed(picture=name if folder else str(path))
+        except Exception as e:
+            self._picture_error = _describe_error(e)
+
+    def _write_journal(self, journal: Journal, folder: Path) -> str:
+        """Write the journal as JSON, and as text with columns. Return the name of the first file."""
+        record = self._record
+        name = f"logs/{record.file_name}.jsonl"
+        path = folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        journal.write(path, **self._header)
+        lines = [
+            f"{record.test}, seed {record.seed}: {record.message}",
+            f"repeat with: {record.repeat}",
+            "",
+            *columns(journal, width=10 + (record.servers or 3) * COLUMN_WIDTH, marks=self._marks),
+        ]
+        path.with_suffix(".txt").write_text("".join(f"{line}\n" for line in lines), "utf-8", "backslashreplace")
+        return name
+
+    @cached_property
+    def _header(self) -> dict[str, Any]:
+        """The fields that describe the trial in its journal (schema: labwatch.journal)."""
+        record, trial = self._record, self._trial
+        origin = self._journal.origin if self._journal else 0.0
+        solution = self._settings.solution
+        try:
+            digest = digest_of(solution.place)
+        except OSError:  # a file can no longer be read
+            digest = ""
+        return {
+            "test": record.test,
+            "seed": record.seed,
+            "mode": record.mode,
+            "solution": solution.what,
+            "digest": digest,
+            "cause": record.cause,
+            "message": record.message,
+            "facts": facts_of(self._error) if self._error is not None else "",
+            "interrupted": isinstance(self._error, KeyboardInterrupt),
+            "causes": record.causes,
+            "repeat": record.repeat,
+            "broken": [
+                {"rule": broken.rule, "message": broken.message, "t": broken.time, "events": broken.events}
+                for broken in (self._rules.broken if self._rules else [])
+            ],
+            "races": [
+                {"summary": race.summary, "owner": race.owner, "t": race.time - origin, "report": str(race)}
+                for race in self._races[:MAX_RACES]
+            ],
+        } | (trial.evidence() if trial else {})
+
+    @property
+    def _marks(self) -> list[tuple[float, str]]:
+        """The times of broken rules and data races, each with a text for the columns."""
+        return [
+            *((broken["t"], f"PAPER: {broken['message']}") for broken in self._header["broken"]),
+            *((race["t"], f"RACE: {race['summary']}") for race in self._header["races"]),
+        ]
+
+    def _sections(self, captured_output: Sequence[Section]) -> list[Section]:
+        """The sections of a failure's report, in the order in which pytest prints them. Some may be empty."""
+        record = self._record
+        picture = (report_folder(self._config) or Path()) / record.picture if record.picture else ""
+        shared_state = shared(self._settings.solution) if self._settings.isolate else []
+        run_scenario = shlex.join(["pytest", "test_scenario.py", *self._settings.repeatable])
+        return [
+            (f"save this as test_scenario.py, and run: {run_scenario}", record.story),  # only after a hunt
+            ("the test so far", "\n".join(self._events())),
+            ("no journal", self._journal_error),
+            ("the paper's rules", "\n".join(self._rule_lines())),
+            ("data races", self._describe_races()),
+            (COLUMNS, self._columns()),
+            *_without_repeated_log(captured_output),
+            ("state that servers share without --isolate", "\n".join(shared_state)),
+            ("picture", str(picture)),
+            ("no picture", self._picture_error),
+            ("likely causes", "\n".join(record.causes)),
+            ("which half?", self._which_half_advice()),
+            ("repeat with", record.repeat),
+        ]
+
+    def _events(self) -> list[str]:
+        """Return the test's steps until it ended, and its threads' positions if one waited for a lock or hung."""
+        events = self._trial.events if self._trial else []
+        end = next((n for n, line in enumerate(events, 1) if line.endswith(BEFORE_THREADS)), len(events))
+        threads = [line for line in events[end:] if THREAD_LINE.match(line)]
+        steps = events[:end] if self._settings.columns else shorten_log(events[:end])
+        if self._record.cause in HANGS or any("waiting for" in line for line in threads):
+            return [*steps, *threads]
+        return [line.removesuffix(BEFORE_THREADS) for line in steps]
+
+    def _rule_lines(self) -> list[str]:
+        """Return the broken rules of the paper, except for those that a likely cause explains."""
+        record, rules = self._record, self._rules
+        if rules is None or not (self._settings.paper or rules.broken):
+            return []
+        explained = [broken for broken in record.broken if any(broken in cause for cause in record.causes)]
+        return [line for line in rules.lines() if not any(broken in line for broken in explained)]
+
+    def _which_half_advice(self) -> str:
+        """Mention --which-half for a failure in lab 3, if both halves are the user's own."""
+        s, service = self._settings, self._service
+        is_own = service is not None and service.file != REFERENCE_SERVICE and s.solution.file != REFERENCE_RAFT
+        if not is_own or s.which_half or s.hunt or s.isolate or not has_references():
+            return ""
+        return "add --which-half to learn whether the Raft or the service makes the difference"
+
+    def _describe_races(self) -> str:
+        reports = [str(race) for race in self._races[:MAX_RACES]]
+        if len(self._races) > MAX_RACES:
+            reports.append(f"and {len(self._races) - MAX_RACES} more, perhaps with the same cause")
+        return "\n\n".join(reports)
+
+    def _columns(self) -> str:
+        """The end of the journal as text with one column for each server, for --columns."""
+        if self._journal is None or not self._settings.columns:
+            return ""
+        width = terminal_width(self._config)
+        try:
+            return "\n".join(columns(self._journal, width=width, last=MAX_COLUMNS_LINES, marks=self._marks))
+        except Exception as e:
+            return _describe_error(e)
+
+
+def colour_columns(sections: Sequence[Section]) -> list[Section]:
+    """Add colours for a terminal to the section of --columns."""
+    return [
+        (title, "\n".join(map(painted, text.split("\n"))) if title == COLUMNS else text) for title, text in sections
+    ]
+
+
+def _without_repeated_log(captured_output: Sequence[Section]) -> list[Section]:
+    """Remove the log that pytest has captured if the solution also prints it, as `logging.basicConfig` does."""
+    printed = "".join(text for title, text in captured_output if not title.startswith("Captured log"))
+    return [
+        (title, text)
+        for title, text in captured_output
+        if not title.startswith("Captured log")
+        or not all(message in printed for message in re.findall(r"\.py:\d+ (.*)", text)[:MAX_COMPARED])
+    ]
+
+
+def _describe_error(e: Exception) -> str:
+    if isinstance(e, OSError):
+        return f"cannot write the file: {e}"
+    return f"internal error; please report it: {e!r}"

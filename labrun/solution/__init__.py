@@ -1,0 +1,1 @@
+"""Find a solution among a user's files, and load it."""

@@ -1,0 +1,1 @@
+"""Run one trial in one process, on real threads or in virtual time."""

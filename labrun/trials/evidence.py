@@ -1,0 +1,94 @@
+"""Collect what the diagnoses of a failed trial need besides its journal (labwatch.causes)."""
+
+from __future__ import annotations
+
+import traceback
+import warnings
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from labrun import released_names
+from labrun.sanitize import shown
+from labrun.solution.service import files_of_service
+from labrun.watchers.locked_calls import line_of
+from labwatch import Broken
+from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
+from raft._harness.threads import describe_exception, is_of_program
+
+if TYPE_CHECKING:
+    from labrun.solution.locate import Solution
+    from labrun.trials.trial_run import TrialRun
+    from labwatch.views.trial_index import ServiceEvidence
+
+MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
+
+
+def causes_of(
+    run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken], error: BaseException | None = None
+) -> tuple[str, ...]:
+    """The likely causes of a failed trial, given its warnings, the broken rules of the paper and what the test raised.
+
+    Empty without a journal. After an internal error, the only cause says so.
+    """
+    from labwatch.causes import likely  # imported here, because few trials need it
+    from labwatch.views.trial_index import Evidence
+
+    journal = run.journal
+    if journal is None:
+        return ()
+    try:
+        evidence = Evidence(
+            journal,
+            Source(run.solution.likely_files()[:MAX_FILES]),
+            call=run.calls.found if run.calls else None,
+            self_deadlocks=[
+                SelfDeadlock(thread, lock, line_of(at), line_of(held)) for thread, lock, at, held in run.self_deadlocks
+            ],
+            complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
+            broken=broken,
+            error=None if error is None else _raised(error),
+            threads=run.trial.threads if run.trial else (),
+            service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
+            has_busy_loop=run.busy_loop is not None,
+            standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.standstills],
+        )
+        return tuple(map(shown, likely(evidence)))
+    except Exception as e:
+        place = traceback.extract_tb(e.__traceback__)[-1]
+        where = f"{Path(place.filename).name}:{place.lineno}"
+        return (shown(f"unknown, because the diagnosis failed; please report this internal error: {e!r} at {where}"),)
+
+
+def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
+    """`trial` is a Trial of kvraft.config."""
+    from labwatch.views.trial_index import ServiceEvidence
+
+    source = Source(files_of_service(service)[:MAX_FILES])
+    wrong_key = trial.judgement.key if trial.judgement and trial.judgement.verdict == "illegal" else None
+    return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate, wrong_key)
+
+
+def _raised(error: BaseException) -> Raised:
+    """Describe an exception, or the exception that ended a thread and thus the trial."""
+    if getattr(error, "cause", "") == "died" and error.__cause__ is not None:
+        error = error.__cause__
+    lines = [
+        Line(Path(frame.f_code.co_filename).name, number, frame.f_code.co_name)
+        for frame, number in traceback.walk_tb(error.__traceback__)
+        if is_of_program(frame)
+    ]
+    return Raised(describe_exception(error), lines[-1] if lines else None)
+
+
+def _complaint(w: warnings.WarningMessage) -> Complaint | None:
+    """Convert a warning of labgob; None for others. Each simulated world has its own copy of the warning's class."""
+    message = w.message
+    if type(message).__name__ != "LabgobWarning":
+        return None
+    kind, cls, field = (getattr(message, name, "") for name in ("kind", "cls", "field"))
+    return Complaint(kind, cls, field, Line(Path(w.filename).name, w.lineno))
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = released_names.lookup(__name__)

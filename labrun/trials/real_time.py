@@ -1,0 +1,79 @@
+"""Run one trial of a lab test on real threads.
+
+The solution is loaded when the test creates its servers, and removed afterwards. Its random numbers from the module
+`random` depend on the trial's seed. A solution that changes the harness fails, and the harness is restored.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import random
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from labrun.solution import load
+from labrun.trials.trial_run import TrialRun
+from labrun.watchers.busy_loops import BusyLoopSampler
+from labrun.watchers.hang_watchdog import Watchdog
+from labrun.watchers.integrity import Snapshot, check_unchanged
+from labrun.watchers.locked_calls import LockedCalls
+from labrun.watchers.output_capture import OutputCapture
+from labrun.watchers.rule_check import RuleCheck
+from labrun.watchers.solution_logging import own_logging
+from labrun.watchers.standstills import noted_standstills
+from labwatch import RING, Journal
+from raft.config import Config
+
+__tracebackhide__ = True
+
+
+@dataclass(eq=False, repr=False)
+class RealTrial(TrialRun):
+    """A trial on real threads."""
+
+    _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
+
+    def run(self, test: Callable[[Callable[..., Config]], object]) -> None:
+        """Call the test function with a `make_config`. Raises what the function raises."""
+        harness = Snapshot(map(importlib.import_module, self.harness))
+        self._context.callback(random.setstate, random.getstate())  # other code keeps its random numbers
+        random.seed(f"{self.streams}:student")
+        with (
+            own_logging(),
+            self._context,
+            Watchdog(self.solution, self.file, lambda: self.trial),
+            noted_standstills() as self.standstills,
+            BusyLoopSampler(self._is_solution_file) as sampler,
+        ):
+            try:
+                test(self.make_config)
+                check_unchanged(harness)
+            finally:
+                harness.restore()
+                self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
+                self.busy_loop = sampler.found
+                if self.busy_loop:
+                    self.standstills = ()  # the solution itself has kept the machine busy
+
+    def _is_solution_file(self, path: str) -> bool:
+        return Path(path) != self.file and any(s.owns(path) for s in (self.solution, self.service) if s)
+
+    def make_config(self, *args: Any, **kwargs: Any) -> Config:
+        """Load the solution, and create its servers."""
+        journal = Journal(time.monotonic, RING)
+        self.calls = LockedCalls()
+        journal.calls = self.calls.examine
+        self.rules = RuleCheck.live(journal, self.test, virtual=False) if self.paper else None
+        capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
+        out = capture.reinstall_after(self.out)
+        self.trial = trial = self._make_trial(
+            lambda what: self._context.enter_context(load.loaded(what)), importlib.import_module, out, journal
+        )
+        self.journal = journal
+        config: Config = trial.make_config(*args, **kwargs)
+        return config

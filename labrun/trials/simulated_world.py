@@ -1,0 +1,94 @@
+"""The simulated world in which a lab test runs: its latencies, the time that encoding takes, and loading a solution.
+
+The whole trial may run in one world, or each server in a world of its own (labrun.isolated).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from labrun import HARNESS
+from labrun.solution.load import check_offers, find_clerk, load_error
+from labrun.solution.locate import FILE_NAMES, Solution
+from labsim import SimulationError, World
+from labsim.race.attributes import attribute
+from labsim.scheduler.core import Schedule, WakeUpLatency
+from labsim.scheduler.thread_dump import ThreadState
+from raft._harness.threads import Stacks
+
+__tracebackhide__ = True
+
+STATELESS = tuple(name for name in HARNESS if not name.startswith("labgob"))
+"""The modules that all worlds of a process share. Each world has its own labgob, which knows the solution's classes."""
+
+SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities, rare preemptions find more bugs
+
+# Wake-up latencies in ns: the minimum, and the mean of the exponentially distributed rest. Without them, late messages
+# and split votes would be rare, and so would the failures that they cause. Go's round trips were measured to take 71 to
+# 1,085 us (median 141 to 256 us), and its sleeps to end 50 us to some ms late. A request and its reply cost one signal
+# each. New threads start so late that RPCs which are sent together overtake each other, as they do with goroutines.
+WAKEUPS = WakeUpLatency(start=(20_000, 600_000), signal=(20_000, 70_000), timer=(50_000, 500_000))
+ENCODE_NS, DECODE_NS = 40, 12  # for each byte, measured on long logs
+
+
+@dataclass(frozen=True)
+class Watched:
+    """Tell whether --race instruments a file."""
+
+    solution: Solution
+    test: Path
+    service: Solution | None = None
+
+    def __call__(self, path: str) -> bool:
+        return Path(path) != self.test and any(s.owns(path) for s in (self.solution, self.service) if s)
+
+
+def server_of(obj: object) -> str:
+    """Name the server that an object of the solution represents ("server 2"), or return ""."""
+    me = attribute(obj, "me")
+    return f"server {me}" if isinstance(me, int) else ""
+
+
+def stacks_of(threads: Sequence[ThreadState]) -> Stacks:
+    """Return the stacks of simulated threads, which must not continue while the result is in use."""
+    return Stacks(threads, {thread.ident: thread.frame for thread in threads})
+
+
+def observe_encoding(world: World) -> None:
+    """Let encoding and decoding take virtual time, and tell the race detector which objects they read and write.
+
+    A Raft that often saves a long log then gets less done, as on a real machine.
+    """
+    labgob, spend, detector = world.import_module("labgob"), world.spend, world.detector
+
+    def on_encode(value: Any, size: int) -> None:
+        if detector is not None:
+            detector.read_everything(value)
+        spend(size * ENCODE_NS)
+
+    def on_decode(instance: Any, size: int) -> None:
+        if detector is not None and instance is not None:
+            detector.write_attributes(instance)
+        spend(size * DECODE_NS)
+
+    labgob.on_encode, labgob.on_decode = on_encode, on_decode  # type: ignore[attr-defined]
+
+
+def load_solution(world: World, solution: Solution) -> ModuleType:
+    """Execute the solution in a world, inside `labrun.solution.importable`. Raises SolutionError."""
+    raft = world.import_module("raft")
+    raft.__path__ = [*raft.__path__, str(solution.file.parent)]  # for `from raft.messages import ...`
+    try:
+        from_file = solution.name in FILE_NAMES
+        module = world.load(solution.name, solution.file) if from_file else world.import_module(solution.name)
+        find_clerk(module, solution, world.import_module)
+    except (KeyboardInterrupt, SimulationError):
+        raise
+    except BaseException as e:
+        raise world.failure or load_error(solution, e) from None
+    check_offers(module, solution)
+    return module
