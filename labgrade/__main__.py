@@ -18,21 +18,27 @@ from typing import Any, get_args
 if sys.platform == "win32":
     sys.exit("labgrade needs Linux or macOS. On Windows, run it in WSL")
 
-from labgrade import autograder, class_grading, gallery, grade_texts, policy
-from labgrade.batch import Batch
-from labgrade.class_folder import NamedInOptions, apply_options, read_class
-from labgrade.graded_tests import collect
-from labgrade.grades_folder import disk_errors, read_grading, read_submissions, seed_of
-from labgrade.handout import Handout, make_classroom
-from labgrade.kept_roster import load_roster
-from labgrade.policy import Grading, GradingError, Paper
-from labgrade.progress import run, status
-from labgrade.repeat import repeat
-from labgrade.resubmissions import examine_again
-from labgrade.sandbox import Kind
-from labgrade.scratch import stopping_on_signals
-from labgrade.students import find, match
-from labgrade.which_half import explain_halves
+from labgrade import autograder
+from labgrade.base import policy
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading, Kind, Paper
+from labgrade.base.scratch import stopping_on_signals
+from labgrade.base.selection import collect
+from labgrade.commands import decisions, gallery
+from labgrade.commands.grade import grade_class, return_class
+from labgrade.commands.repeat import repeat
+from labgrade.commands.status import status
+from labgrade.commands.which_half import explain_halves
+from labgrade.handout.classroom import make_classroom
+from labgrade.handout.contents import Handout
+from labgrade.results import texts
+from labgrade.running.batch import Batch
+from labgrade.running.progress import run
+from labgrade.store.grades_folder import disk_errors, read_grading, read_submissions, seed_of
+from labgrade.store.intake import NamedInOptions, apply_options, read_class
+from labgrade.store.kept_roster import load_roster
+from labgrade.store.resubmissions import examine_again
+from labgrade.students.matching import find, match
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.command_line.settings import ALL_PARTS, PARTS
@@ -229,7 +235,7 @@ def _grade(options: argparse.Namespace) -> None:
     roster = load_roster(out, options.roster, options.groups)
     found, notes = read_class(options.submissions, out, roster, course_files)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
-    class_grading.grade_class(Batch(submissions, grading, out), roster, _runner(options), notes)
+    grade_class(Batch(submissions, grading, out), roster, _runner(options), notes)
 
 
 def _regrade(options: argparse.Namespace) -> None:
@@ -237,10 +243,10 @@ def _regrade(options: argparse.Namespace) -> None:
         raise GradingError("--file belongs to one submission: name only one")
     out = options.out.absolute()
     roster = load_roster(out)
-    stored = {s.name: s for s in (class_grading.find_stored(out, name, roster) for name in options.names)}
+    stored = {s.name: s for s in (decisions.find_stored(out, name, roster) for name in options.names)}
     with disk_errors(out):
         submissions = [examine_again(s, options.file) for s in stored.values()]
-    class_grading.grade_class(Batch(submissions, read_grading(out)[0], out, anew=True), roster, _runner(options))
+    grade_class(Batch(submissions, read_grading(out)[0], out, anew=True), roster, _runner(options))
 
 
 def _runner(options: argparse.Namespace) -> Callable[[Batch], None]:
@@ -248,11 +254,11 @@ def _runner(options: argparse.Namespace) -> Callable[[Batch], None]:
 
 
 def _remove(options: argparse.Namespace) -> None:
-    class_grading.remove(options.out.absolute(), options.names)
+    decisions.remove(options.out.absolute(), options.names)
 
 
 def _assign(options: argparse.Namespace) -> None:
-    class_grading.assign(options.out.absolute(), options.name, options.student)
+    decisions.assign(options.out.absolute(), options.name, options.student)
 
 
 def _status(options: argparse.Namespace) -> None:
@@ -261,7 +267,7 @@ def _status(options: argparse.Namespace) -> None:
 
 def _explain(options: argparse.Namespace) -> None:
     name = _find_name(options)
-    print("\n".join(grade_texts.explain(options.out, name, options.test)), flush=True)
+    print("\n".join(texts.explain(options.out, name, options.test)), flush=True)
     for line in explain_halves(options.out.absolute(), name, options.test) if options.which_half else ():
         print(line, flush=True)
 
@@ -280,7 +286,7 @@ def _return(options: argparse.Namespace) -> None:
     roster = load_roster(out, options.roster, options.groups)
     known = [s for s in read_submissions(out).values() if not s.removed]
     marked = apply_options(known, out, roster, NamedInOptions(late=options.late, on_time=options.on_time))
-    class_grading.return_class(out, roster, [s for s in marked if s not in known], is_current=bool(options.roster))
+    return_class(out, roster, [s for s in marked if s not in known], is_current=bool(options.roster))
 
 
 def _handout(options: argparse.Namespace) -> None:

@@ -32,15 +32,16 @@ from typing import Any
 
 import msgspec
 
-from labgrade import handout, submissions
-from labgrade.batch import Batch
-from labgrade.block_runner import Runner
-from labgrade.graded_tests import collect
-from labgrade.grades_folder import replace_file
-from labgrade.lateness import is_late_on_gradescope
-from labgrade.policy import Grading, GradingError
-from labgrade.publish import publish
-from labgrade.scratch import scratch_folder, stopping_on_signals
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.scratch import replace_file, scratch_folder, stopping_on_signals
+from labgrade.base.selection import collect
+from labgrade.handout.contents import TEMPLATES, write_autograder
+from labgrade.results.publish import publish
+from labgrade.running.batch import Batch
+from labgrade.running.block_runner import Runner
+from labgrade.students.lateness import is_late_on_gradescope
+from labgrade.submissions.submission import look
 
 SECONDS, MEMORY = 600, 768  # Gradescope's defaults, in s and MB
 RESERVE = 0.07  # share of the time for starting and for writing results,
@@ -55,12 +56,12 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
     try:
         with scratch_folder() as scratch:
             lab = scratch / "lab"
-            handout.write_autograder(lab)
+            write_autograder(lab)
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
                 for name in ("setup.sh", "run_autograder"):
                     runnable = zipfile.ZipInfo(name)
                     runnable.external_attr = 0o100755 << 16
-                    whole.writestr(runnable, (handout.TEMPLATES / name).read_bytes())
+                    whole.writestr(runnable, (TEMPLATES / name).read_bytes())
                 policy = asdict(replace(grading, tests=[test.name for test in tests]))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
                 whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
@@ -98,7 +99,7 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     rest = max(memory - GRADER, GRADER)
     at_once = 1 if policy.virtual("trials") else SIDE_BY_SIDE
     policy = replace(policy, memory=min(policy.memory, rest), memory_in_all=rest // at_once)
-    (submission,) = submissions.look([root / "submission"])
+    (submission,) = look([root / "submission"])
     submission = replace(submission, late=is_late_on_gradescope(root / "submission_metadata.json"))
     tests = collect(policy)
     if policy.virtual("trials"):

@@ -53,7 +53,7 @@ def test_raft_option_finds_the_raft_in_a_folder(tmp_path: Path, files: dict[str,
 @needs_whole_lab
 @pytest.mark.parametrize(("files", "chosen"), LAYOUTS.values(), ids=LAYOUTS)
 def test_grader_finds_the_same_raft(tmp_path: Path, files: dict[str, str], chosen: str) -> None:
-    from labgrade.submissions import look
+    from labgrade.submissions.submission import look
 
     (submission,) = look([write(tmp_path / "sub", files)])
     assert find(submission.called, tmp_path / "sub").file == tmp_path / "sub" / chosen

@@ -23,9 +23,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from labgrade import __main__, batch
-from labgrade.protocol import Run
-from labgrade.sandbox import Process, Sandbox
+from labgrade import __main__
+from labgrade.running import batch
+from labgrade.sandbox.kinds import Process, Sandbox
+from labgrade.worker.run_folder import Run
 from labrun import HOME
 from labrun.record import Record, to_line
 from labrun.report import RECORDS

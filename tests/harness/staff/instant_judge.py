@@ -7,10 +7,10 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from labgrade.graded import Block
-from labgrade.policy import Grading
-from labgrade.process import Processes
-from labgrade.protocol import Run
+from labgrade.base.policy import Grading
+from labgrade.running.launch import Processes
+from labgrade.store.trial_results import Block
+from labgrade.worker.run_folder import Run
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
 

@@ -6,7 +6,7 @@ import functools
 
 import pytest
 
-from labgrade.sandbox import Kind, SandboxError, choose
+from labgrade.sandbox.kinds import Kind, SandboxError, choose
 
 __all__ = ["needs_sandbox", "trouble"]
 

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from instant_judge import judge_at_once
-from labgrade import batch
 from labgrade.__main__ import main
+from labgrade.running import batch
 
 PASSES = "def Make(*a):\n    return 'RequestVote'\n"
 FAILS = "def Make(*a):\n    return 1\n"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from labgrade.installed_packages import installed_modules
+from labgrade.submissions.installed_packages import installed_modules
 from small_course import FAILS, PASSES, POLICY, SmallCourse
 from small_course import course as course
 

@@ -11,9 +11,9 @@ import pytest
 
 from conftest import REPOSITORY
 from instant_judge import judge_at_once
-from labgrade import batch
 from labgrade.__main__ import main
-from labgrade.protocol import Run
+from labgrade.running import batch
+from labgrade.worker.run_folder import Run
 from labrun.record import Record
 from sandboxed import needs_sandbox
 from test_grade_command import grades_of

@@ -14,13 +14,14 @@ from pathlib import Path
 import pytest
 
 from labgrade.__main__ import main
-from labgrade.class_folder import read_class
-from labgrade.grade_texts import Agenda
-from labgrade.grades import Failure, Grade, TestGrade
-from labgrade.grades_folder import GradesFolder, read_submissions
-from labgrade.pages import write_pages
-from labgrade.policy import Grading, GradingError
-from labgrade.submissions import Submission, look
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.results.grades import Failure, Grade, TestGrade
+from labgrade.results.pages import write_pages
+from labgrade.results.texts import Agenda
+from labgrade.store.grades_folder import GradesFolder, read_submissions
+from labgrade.store.intake import read_class
+from labgrade.submissions.submission import Submission, look
 from test_submissions import MAKE, folder, run_make, zipped
 
 MOODLE = ["Ada Bos_12_assignsubmission_file", "Björn Eng_13_assignsubmission_file"]

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from labgrade.gradebooks import scores_of_students, write_scores
-from labgrade.grades import Grade
-from labgrade.lateness import is_late
-from labgrade.policy import GradingError
-from labgrade.roster import Roster
-from labgrade.score_column import ScoreColumn
-from labgrade.students import Matches, add_groups, find, match
-from labgrade.submissions import Submission
+from labgrade.base.errors import GradingError
+from labgrade.results.gradebooks import scores_of_students, write_scores
+from labgrade.results.grades import Grade
+from labgrade.students.lateness import is_late
+from labgrade.students.matching import Matches, add_groups, find, match
+from labgrade.students.roster import Roster
+from labgrade.students.score_column import ScoreColumn
+from labgrade.submissions.submission import Submission
 
 NAMES = ["Ada Bos", "Björn Eng", "Chloé D'Arcy", "Šime Ng"]  # the last one handed in nothing
 SCORES = [30.0, 25.0, 0.0]  # out of 40 points

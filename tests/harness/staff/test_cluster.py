@@ -13,14 +13,14 @@ import pytest
 
 from bench_cluster import Machines, hand_in, with_accidents
 from conftest import REPOSITORY
-from labgrade import cluster
 from labgrade.__main__ import main
-from labgrade.block_runner import Runner
-from labgrade.graded import Block, Graded
-from labgrade.policy import Grading
-from labgrade.process import Processes
-from labgrade.protocol import Key
-from labgrade.submissions import Submission
+from labgrade.base.policy import Grading
+from labgrade.running import cluster
+from labgrade.running.block_runner import Runner
+from labgrade.running.launch import Processes
+from labgrade.store.trial_results import Block, Graded
+from labgrade.submissions.submission import Submission
+from labgrade.worker.run_folder import Key
 from sandboxed import needs_sandbox
 from test_grade_command import HOSTILE, grades_of
 from test_repeated_grading import BAD, GOOD
@@ -83,7 +83,7 @@ def test_custom_tests_and_isolated_trials_run_on_a_cluster(
 ) -> None:
     from test_course_platforms import MINE
 
-    monkeypatch.setattr("labgrade.batch.collect", lambda grading: ["TestMine2A"])
+    monkeypatch.setattr("labgrade.running.batch.collect", lambda grading: ["TestMine2A"])
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)
     how = ["--with", f"{tmp_path}/test_mine.py", "--sim", "--trials", "1", "--confirm", "2", "--seed", "1"]

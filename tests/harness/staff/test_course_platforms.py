@@ -15,10 +15,10 @@ import pytest
 
 import browser
 from instant_judge import judge_at_once
-from labgrade import batch
 from labgrade.__main__ import main
-from labgrade.gradebooks import CANVAS, MOODLE
-from labgrade.graded_tests import collect
+from labgrade.base.selection import collect
+from labgrade.results.gradebooks import CANVAS, MOODLE
+from labgrade.running import batch
 from sandboxed import needs_sandbox
 from test_grade_command import grades_of
 from test_repeated_grading import BAD, GOOD
@@ -297,7 +297,7 @@ def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyP
 def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)
-    monkeypatch.setattr("labgrade.paths.TESTS", tmp_path)
+    monkeypatch.setattr("labgrade.base.paths.TESTS", tmp_path)
     monkeypatch.setattr(batch, "collect", lambda grading: ["TestMine2A"])
     out = tmp_path / "out"
     assert main(["grade", f"{tmp_path}/ann.py", "--sim", "--trials", "1", "--seed", "1", "--out", str(out)]) == 0

@@ -15,11 +15,11 @@ import pytest
 import labgob
 from conftest import REPOSITORY
 from fork_server import run_module
-from labgrade import policy
 from labgrade.__main__ import _parser
-from labgrade.gallery import bugs
-from labgrade.paths import GALLERY
-from labgrade.policy import Grading
+from labgrade.base import policy
+from labgrade.base.paths import GALLERY
+from labgrade.base.policy import Grading
+from labgrade.commands.gallery import bugs
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS

@@ -11,10 +11,10 @@ import pytest
 
 from check_causes import Raft, diagnose, read, verdict
 from conftest import REPOSITORY
-from labgrade import gallery
 from labgrade.__main__ import main
-from labgrade.gallery import Bug, _contradiction, bugs
-from labgrade.policy import GradingError
+from labgrade.base.errors import GradingError
+from labgrade.commands import gallery
+from labgrade.commands.gallery import Bug, _contradiction, bugs
 from labrun.record import Record
 
 SEEDS = 4

@@ -18,13 +18,13 @@ import pytest
 
 from conftest import REPOSITORY
 from instant_judge import judge_at_once
-from labgrade import batch
 from labgrade.__main__ import main
-from labgrade.batch import Counts
-from labgrade.progress import Progress
-from labgrade.protocol import Run
-from labgrade.sandbox import Kind
-from labgrade.scratch import scratch_folder
+from labgrade.base.scratch import scratch_folder
+from labgrade.running import batch
+from labgrade.running.batch import Counts
+from labgrade.running.progress import Progress
+from labgrade.sandbox.kinds import Kind
+from labgrade.worker.run_folder import Run
 from labrun.record import Record
 from sandboxed import needs_sandbox, trouble
 
@@ -255,7 +255,7 @@ KILLED = """
 import os, signal, sys
 from labgrade import batch, block_runner
 from labgrade.__main__ import main
-from labgrade.graded import Graded
+from labgrade.store.trial_results import Graded
 
 def add(graded, stage, record, add=Graded.add):
     if graded.name == "carol":

@@ -18,9 +18,10 @@ from conftest import REPOSITORY
 from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.autograder import MEMORY, SECONDS, make_zip
-from labgrade.block_runner import Runner
-from labgrade.lateness import is_late_on_gradescope
-from labgrade.policy import Grading, GradingError
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.running.block_runner import Runner
+from labgrade.students.lateness import is_late_on_gradescope
 from sandboxed import needs_sandbox
 from test_grade_command import SITTING
 from test_repeated_grading import GOOD
@@ -125,7 +126,7 @@ def test_setup_lets_apt_ask_nothing(tmp_path: Path) -> None:
     apt = tmp_path / "apt-get"
     apt.write_text('#!/bin/sh\necho "apt: $DEBIAN_FRONTEND"; exit 1\n')
     apt.chmod(0o755)
-    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/templates/setup.sh")]
+    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/handout/templates/setup.sh")]
     done = subprocess.run(command, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
     assert done.stdout == "apt: noninteractive\n"
 

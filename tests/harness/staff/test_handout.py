@@ -16,11 +16,12 @@ import pytest
 
 from conftest import REPOSITORY
 from fork_server import run_module
-from labgrade import handout
 from labgrade.__main__ import main
-from labgrade.handout import Handout
-from labgrade.handout_pages import for_handout
-from labgrade.policy import Grading, GradingError
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.handout import contents as handout
+from labgrade.handout.contents import Handout
+from labgrade.handout.handout_pages import for_handout
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from conftest import Lab
-from labgrade.paths import GALLERY
+from labgrade.base.paths import GALLERY
 from labrun import HOME, TESTS
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from labgrade import batch
 from labgrade.__main__ import main
+from labgrade.running import batch
 from observed_trial import BROKEN
 
 PLAIN = (BROKEN / "_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"

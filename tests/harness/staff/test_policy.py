@@ -11,13 +11,15 @@ from unittest.mock import Mock
 import pytest
 
 from instant_judge import judge_at_once
-from labgrade import batch, policy
 from labgrade.__main__ import main
-from labgrade.batch import Batch
-from labgrade.graded import Graded
-from labgrade.graded_tests import collect
-from labgrade.policy import Grading, GradingError, Mode, in_words, parts_in_words, read
-from labgrade.submissions import Submission
+from labgrade.base import policy
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading, Mode, in_words, parts_in_words, read
+from labgrade.base.selection import collect
+from labgrade.running import batch
+from labgrade.running.batch import Batch
+from labgrade.store.trial_results import Graded
+from labgrade.submissions.submission import Submission
 from labrun.record import Record
 from labrun.scoring import Counted, Scoring
 from sandboxed import needs_sandbox

@@ -20,8 +20,8 @@ import pytest
 
 from conftest import REPOSITORY
 from instant_judge import judge_at_once
-from labgrade import batch
 from labgrade.__main__ import main
+from labgrade.running import batch
 from labrun.record import from_line
 from small_course import SmallCourse
 

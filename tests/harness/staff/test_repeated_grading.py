@@ -19,9 +19,10 @@ import pytest
 
 from conftest import REPOSITORY
 from instant_judge import judge_at_once
-from labgrade import batch, block_runner, submissions
 from labgrade.__main__ import main
-from labgrade.protocol import Key, Plan, Run, Task
+from labgrade.running import batch, block_runner
+from labgrade.submissions import submission as submissions
+from labgrade.worker.run_folder import Key, Plan, Run, Task
 from sandboxed import needs_sandbox
 from test_grade_command import SITTING, grades_of
 
@@ -411,7 +412,7 @@ def test_repeat_command_draws_a_picture_of_any_trial(
 def test_all_records_of_a_long_file_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     todo = [Key("TestInitialElection2A", trial) for trial in range(3)]
     Run(tmp_path / "0001").prepare(Plan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
-    monkeypatch.setattr("labgrade.protocol.MAX_READ", 500)  # bytes: one record, but not two
+    monkeypatch.setattr("labgrade.worker.run_folder.MAX_READ", 500)  # bytes: one record, but not two
     Run(tmp_path / "0001").add_failures(todo[:2], "timeout", "too slow")
     run = Run(tmp_path / "0001")
     assert [record.trial for record in run.new_records()] == [0, 1]

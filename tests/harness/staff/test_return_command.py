@@ -9,11 +9,11 @@ import pytest
 
 import browser
 from conftest import REPOSITORY
-from labgrade.grade_texts import Agenda, agenda_lines
-from labgrade.grades import Failure, Grade, HuntResult, TestGrade, _remarks
-from labgrade.pages import write_pages
-from labgrade.policy import Grading
-from labgrade.publish import _keep_files
+from labgrade.base.policy import Grading
+from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _remarks
+from labgrade.results.pages import write_pages
+from labgrade.results.publish import _keep_files
+from labgrade.results.texts import Agenda, agenda_lines
 from labwatch.picture import page
 from small_course import FAILS, PASSES, SmallCourse
 from small_course import course as course

@@ -22,9 +22,11 @@ from typing import IO
 
 import pytest
 
-from labgrade import bubblewrap, sandbox, sandboxed_process
-from labgrade.sandbox import Limits, Sandbox, SandboxError, choose
-from labgrade.scratch import scratch_folder
+from labgrade.base.scratch import scratch_folder
+from labgrade.sandbox import bubblewrap
+from labgrade.sandbox import kinds as sandbox
+from labgrade.sandbox import process as sandboxed_process
+from labgrade.sandbox.kinds import Limits, Sandbox, SandboxError, choose
 
 HOME = Path(sandbox.__file__).parents[1]
 TIME = 60.0  # s after which a process counts as hanging

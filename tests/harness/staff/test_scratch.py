@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labgrade.scratch import SIGNATURE, remove_abandoned, scratch_folder
+from labgrade.base.scratch import SIGNATURE, remove_abandoned, scratch_folder
 
 PROGRAM = """
 import sys
-from labgrade.scratch import scratch_folder, stopping_on_signals
+from labgrade.base.scratch import scratch_folder, stopping_on_signals
 with stopping_on_signals(), scratch_folder() as folder:
     (folder / "raft.py").write_text("a submission")
     print(folder, flush=True)

@@ -1,4 +1,4 @@
-"""Tests of labgrade.similar_submissions, which finds submissions with the same code apart from names, comments and layout."""
+"""Tests of labgrade.submissions.similar_submissions, which finds submissions with the same code apart from names, comments and layout."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 
 from conftest import REPOSITORY
-from labgrade.similar_submissions import REFERENCE, alike, outline
-from labgrade.submissions import look
+from labgrade.submissions.similar_submissions import REFERENCE, alike, outline
+from labgrade.submissions.submission import look
 
 STYLES = REPOSITORY / "tests/harness/staff/styles"
 

@@ -22,10 +22,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labgrade import find_raft
-from labgrade.export_names import parse_name, safe_name, shown
-from labgrade.safe_copy import Copy, Limits, Refused, open_file
-from labgrade.submissions import Submission, look, take
+from labgrade.base.wording import shown
+from labgrade.submissions import find_raft
+from labgrade.submissions.export_names import parse_name, safe_name
+from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
+from labgrade.submissions.submission import Submission, look, take
 from labrun import HOME
 from labrun.solution.load import loaded
 from labrun.solution.locate import find

@@ -9,7 +9,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
-from labgrade.which_half import explain_halves
+from labgrade.commands.which_half import explain_halves
 from labrun.trials.which_half import compare_halves
 
 ONE_APPEND = """

@@ -1,0 +1,221 @@
+"""The settings of a grading, from a TOML file and the command line, which takes precedence.
+
+    [tool.labgrade]                       # in the file that --policy names
+    parts = "2A or 2B"                    # as for pytest's -m
+    mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
+    trials = 50                           # of each test
+    rule = "all"                          # points only if all trials pass; or "share": in proportion
+    points = {TestReElection2A = 20}      # of a test; 10 for all others
+    warning_cost = 0.1                    # the share of a test's points that a warning costs, 0 to 1
+    hunt = 500                            # scenarios to hunt with, in each part with a passed test (0: no hunt)
+    hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
+    late_penalty = 0.2                    # the share of the points that a late submission loses, 0 to 1
+    paper = "fail"                        # a broken rule of the Raft paper: "off", "warn" (only listed) or "fail"
+    not_run = "fail"                      # trials without time to run; or "leave out", so slow Rafts are tested less
+    give_up = 3                           # slow failures in a row, after which a test's other trials fail unrun
+    timeout = 60                          # s for one trial: of real time, or in virtual time of processor time
+    memory = 1024                         # MB for one server
+    sandbox = "auto"                      # or "bwrap", "user", "none"
+    tests = ["test_mine.py"]              # lab tests of your own, beside this file
+    assignment = "Raft, part 2A (4711)"   # its name in Canvas's gradebook, with its number
+
+Every key is optional. The key `confirm`, from earlier releases, adds that many trials of each test. `read` raises
+GradingError for an unknown key and for a value that is not allowed. `in_words` describes the policy to students.
+"""
+
+from __future__ import annotations
+
+import difflib
+import tomllib
+from collections.abc import Sequence
+from dataclasses import dataclass, field, fields
+from pathlib import Path
+from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
+
+import msgspec
+from msgspec import Meta
+
+from labgrade.base.errors import GradingError
+from labgrade.base.paths import SERVICE_TESTS, lab_tests
+from labgrade.worker.run_folder import Stage
+from labrun.command_line.settings import ALL_PARTS
+from labrun.hunt.search import MOST_RUNS
+from labrun.scoring import POINTS, NotRun, Rule, Scoring
+from labrun.trials_table import counted
+
+Mode = Literal["real", "sim", "race"]
+Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)
+Paper = Literal["off", "warn", "fail"]
+Count = Annotated[int, Meta(ge=0)]
+Positive = Annotated[int, Meta(ge=1)]
+Amount = Annotated[float, Meta(ge=0, le=1e9)]
+Share = Annotated[float, Meta(ge=0, le=1)]
+
+MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
+TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
+"""s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct Raft needs.
+One that saves its whole log at each change takes 110 s for TestReliableChurn2C on a 2 GHz Xeon."""
+FORMER_TIMEOUTS: dict[Mode, float] = {"sim": 30.0, "race": 120.0}  # in gradings that an earlier release began
+
+
+@dataclass(frozen=True)
+class Grading:
+    """The settings on which the results of a grading depend, apart from the submissions."""
+
+    parts: str = "2A"  # as for pytest's -m; lab 3 is graded only if this names 3A or 3B
+    trials: Positive = 20  # of each test
+    confirm: Count = 0  # added to `trials`: in earlier releases only these trials were isolated, and now all are
+    seed: Count = 0  # of the first trial
+    mode: Mode = "real"
+    timeout: Amount = 0.0  # s without any progress: real, or in virtual time processor time; 0 for TIMEOUTS
+    memory: Positive = 1024  # MB for one server; for a trial in all, several times that
+    memory_in_all: int = 0  # MB for a process and all that it has started, on a small machine; 0 for no limit
+    sandbox: Kind = "auto"  # around each process that runs a submission (labgrade.sandbox)
+    give_up: Count = 3  # costly failures of a test in a row before its other trials are given up; 0 for never
+    rule: Rule = "all"  # points only if all trials pass, or the share of those that pass
+    points: dict[str, Amount] = field(default_factory=dict)  # of a test; POINTS for the others
+    warning_cost: Share = 0.0  # the share of a test's points that it loses if a trial passed with a warning
+    hunt: Count = 0  # scenarios in each part with a passed test (labrun.hunt); 0 for no hunt
+    hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
+    late_penalty: Share = 0.0  # the share of its points that a late submission loses
+    paper: Paper = "warn"  # whether a broken rule of the paper is listed or a failure
+    not_run: NotRun = "fail"  # how trials count for which there was no time (labgrade.autograder)
+    tests: list[str] = field(default_factory=list)  # files with lab tests of the course's own, absolute
+    assignment: str = ""  # its name in Canvas's gradebook
+    trusted: bool = False  # whether submissions may use the shipped Raft, as the gallery does
+
+    @property
+    def limit(self) -> float:
+        """The timeout in effect, in seconds."""
+        return self.timeout or TIMEOUTS[self.mode]
+
+    @property
+    def all_trials(self) -> int:
+        """The number of trials of each test."""
+        return self.trials + self.confirm
+
+    def virtual(self, stage: Stage) -> bool:
+        """Whether a stage's trials run in virtual time."""
+        return stage == "hunt" or self.mode != "real"
+
+    def isolated(self, stage: Stage) -> bool:
+        """Whether each server of a stage's trials runs in a process of its own."""
+        return stage == "trials" and not self.trusted
+
+    def limit_of(self, stage: Stage) -> float:
+        """Return how many seconds a stage's process may run without progress.
+
+        A hunt reports progress only at its end. So it has one more second for each scenario, and for each run that
+        tries to shrink a failing scenario.
+        """
+        return self.limit + (self.hunt + MOST_RUNS if stage == "hunt" else 0)
+
+    @property
+    def scoring(self) -> Scoring:
+        return Scoring(self.all_trials, 0, self.rule, self.warning_cost, self.not_run)
+
+    def worth(self, test: str) -> float:
+        """The points of a test, rounded as scores are."""
+        return round(self.points.get(test, POINTS), 2)
+
+    def fixed_settings(self) -> dict[str, Any]:
+        """Return the settings that affect a trial's record. Only the others may change when a grading is continued."""
+        names = ("seed", "mode", "limit", "memory", "give_up", "paper", "trusted")
+        return {name: getattr(self, name) for name in names}
+
+
+KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_all")]
+HINTS = get_type_hints(Grading, include_extras=True)
+
+
+def read(policy: Path | None, **given: Any) -> Grading:
+    """Return the policy file's settings, replaced by those `given` that are not None. Raises GradingError."""
+    values: dict[str, Any] = {}
+    own_tests = [Path(name).absolute() for name in given.pop("tests", None) or []]
+    if policy is not None:
+        values = {name: _converted(name, value, str(policy)) for name, value in _table(policy).items()}
+        own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
+    given = {name: value for name, value in given.items() if value is not None}
+    if "points" in given:  # of some tests; the others keep those of the policy
+        given["points"] = values.get("points", {}) | given["points"]
+    values |= {name: _converted(name, value, "the command line") for name, value in given.items()}
+    taken = [*(file for file in lab_tests() if file.name not in SERVICE_TESTS), *own_tests]
+    for path in own_tests:
+        if not path.is_file() or not path.name.startswith("test_") or path.suffix != ".py":
+            raise GradingError(f"tests: there is no file {path}, or its name is not test_*.py")
+        for other in taken:  # students get all of them in one folder
+            if other.name == path.name and other.resolve() != path.resolve():
+                raise GradingError(f"tests: {path}: there is another {path.name}, {other}: rename yours")
+    values["tests"] = list(map(str, own_tests))
+    return Grading(**values)
+
+
+def _converted(name: str, value: Any, source: str) -> Any:
+    if name not in KEYS:
+        close = difflib.get_close_matches(name, KEYS, 1)
+        instead = f": did you mean {close[0]}?" if close else f"; the keys are {', '.join(KEYS)}"
+        raise GradingError(f"{source}: [tool.labgrade] has no key {name}{instead}")
+    hint = HINTS[name]
+    choices = " or ".join(map(repr, get_args(hint))) if get_origin(hint) is Literal else ""
+    try:
+        return msgspec.convert(value, hint)
+    except msgspec.ValidationError as e:
+        raise GradingError(f"{source}: {name} = {value!r}: {(choices and f'Expected {choices}') or e}") from None
+
+
+def _table(policy: Path) -> dict[str, Any]:
+    try:
+        return dict(tomllib.loads(policy.read_text(encoding="utf-8-sig"))["tool"]["labgrade"])
+    except OSError as e:
+        raise GradingError(f"--policy {policy}: {e.strerror}") from None
+    except UnicodeDecodeError as e:
+        line = e.object[: e.start].count(b"\n") + 1
+        raise GradingError(f"--policy {policy}, line {line}: the file is not in UTF-8: save it as UTF-8") from None
+    except tomllib.TOMLDecodeError as e:
+        raise GradingError(f"--policy {policy}: this is not valid TOML: {e}") from None
+    except (KeyError, TypeError, ValueError):
+        raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
+
+
+def parts_of(tests: Sequence[str]) -> list[str]:
+    """Return the parts to which these tests belong, in the lab's order."""
+    return [part for part in ALL_PARTS if any(test.endswith(part) for test in tests)]
+
+
+def parts_in_words(tests: Sequence[str]) -> str:
+    """Name the parts to which these tests belong: "part 2A", "parts 2A and 2C" or "parts 2A to 2C"."""
+    parts = parts_of(tests)
+    if len(parts) < 2:
+        return f"part {parts[0]}" if parts else "the course"
+    if len(parts) > 2 and " ".join(parts) in " ".join(ALL_PARTS):
+        return f"parts {parts[0]} to {parts[-1]}"
+    return f"parts {', '.join(parts[:-1])} and {parts[-1]}"
+
+
+def in_words(g: Grading, tests: Sequence[str]) -> str:
+    """Describe the policy to students, in Markdown. `tests` are the names of the tests that are graded."""
+    option = "" if g.mode == "real" else f" (`--{g.mode}`)"
+    how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
+    said = [f"Each test of {parts_in_words(tests)} has {counted(g.all_trials, 'trial')} {how}"]
+    if g.rule == "all":
+        said.append("A test has its points if all of its trials pass, and no points if one fails")
+    else:
+        said.append("A test gives points in proportion to its trials that pass")
+    if g.warning_cost:
+        what = "a warning of labgob's, or a thread that outlives Kill"
+        if g.paper == "warn":
+            what = f"a broken rule of the Raft paper, {what}"
+        said.append(f"A test that passes with a warning ({what}) loses {100 * g.warning_cost:g}% of its points")
+    if g.paper == "fail":
+        said.append("A trial also fails if it breaks a rule of the Raft paper (`--paper`)")
+    if g.hunt and g.hunt_cost:
+        said.append(
+            f"Then a hunt tries {g.hunt} short scenarios in each part (`--hunt {g.hunt}x`); one that fails costs "
+            f"{100 * g.hunt_cost:g}% of the part's points"
+        )
+    if g.late_penalty:
+        said.append(f"A late submission loses {100 * g.late_penalty:g}% of its points")
+    seconds = "real time" if g.mode == "real" else "processor time"
+    said.append(f"A trial may take {g.limit:g} s of {seconds}, and a server {g.memory} MB of memory")
+    rows = ["| test | points |", "| --- | --- |", *(f"| {test} | {g.worth(test):g} |" for test in tests)]
+    return "\n".join([". ".join(said) + ".", "", *rows])

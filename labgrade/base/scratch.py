@@ -1,0 +1,100 @@
+"""Temporary folders that are removed even if their process is ended by a signal.
+
+They contain copies of submissions. Each scratch folder lies in a folder of its own, beside a lock file:
+
+    labgrade-XXXXXXXX/lock    contains SIGNATURE, and is locked as long as the process that made it runs
+    labgrade-XXXXXXXX/files   the scratch folder
+
+A process that is killed cannot remove its folders, but the system releases its locks. So each process first removes the
+folders of this user whose lock file has the signature and is not locked. It leaves all other folders alone.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import functools
+import os
+import shutil
+import signal
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+PREFIX = "labgrade-"
+SIGNATURE = b"A temporary folder of labgrade. It may be removed if no process has locked this file.\n"
+
+
+@contextlib.contextmanager
+def scratch_folder(parent: Path | None = None) -> Iterator[Path]:
+    """Yield an empty folder that a submission can enter, although it may run as another user.
+
+    `parent` replaces the system's temporary folder.
+    """
+    parent = (parent or Path(tempfile.gettempdir())).resolve()
+    _remove_abandoned_once(parent)
+    with (
+        tempfile.TemporaryDirectory(prefix=PREFIX, dir=parent, ignore_cleanup_errors=True) as outer,
+        open(os.open(f"{outer}/lock", os.O_WRONLY | os.O_CREAT, 0o600), "wb", buffering=0) as lock,
+    ):
+        with contextlib.suppress(OSError):  # on a file system without locks, the folder gets no signature
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            lock.write(SIGNATURE)
+        files = Path(outer, "files")
+        files.mkdir()
+        for folder in (outer, files):
+            os.chmod(folder, 0o755)  # whatever the umask is
+        try:
+            yield files
+        finally:
+            shutil.rmtree(files, ignore_errors=True)  # before the lock file, in case this process is killed now
+
+
+def remove_abandoned(parent: Path) -> None:
+    """Remove this user's scratch folders in `parent` whose process has ended."""
+    for outer in parent.glob(f"{PREFIX}*"):
+        with contextlib.suppress(OSError):  # it has no lock file, or its process runs
+            if outer.is_symlink() or outer.lstat().st_uid != os.geteuid():
+                continue
+            with open(os.open(outer / "lock", os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                if lock.read(len(SIGNATURE) + 1) == SIGNATURE:
+                    with contextlib.suppress(FileNotFoundError):
+                        shutil.rmtree(outer / "files")
+                    (outer / "lock").unlink()
+                    outer.rmdir()
+
+
+_remove_abandoned_once = functools.cache(remove_abandoned)
+
+
+@contextlib.contextmanager
+def stopping_on_signals() -> Iterator[None]:
+    """Let SIGTERM and SIGHUP raise KeyboardInterrupt, so that the block cleans up. Then end the process by the signal.
+
+    A signal that is ignored, as with `nohup`, stays ignored. Only the main thread may call this.
+    """
+    received: list[int] = []
+
+    def interrupt(number: int, frame: object) -> None:
+        received.append(number)
+        if len(received) == 1:  # a second signal must not interrupt the clean-up
+            raise KeyboardInterrupt
+
+    handled = [number for number in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(number) is signal.SIG_DFL]
+    for number in handled:
+        signal.signal(number, interrupt)
+    try:
+        yield
+    finally:
+        for number in handled:
+            signal.signal(number, signal.SIG_DFL)
+        if received:
+            signal.raise_signal(received[0])
+
+
+def replace_file(file: Path, data: bytes) -> None:
+    """Write a file completely, or leave the old one."""
+    new = file.with_name(f"{file.name}.part")
+    new.write_bytes(data)
+    new.replace(file)

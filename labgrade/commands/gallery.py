@@ -1,0 +1,239 @@
+"""The gallery: broken Rafts, each with a mistake that students make, and the lab's test that catches it.
+
+Each is a file in `tests/harness/staff/broken/`, and a broken key/value service (parts 3A and 3B) one in
+`broken_services/`. A course puts its own into `tests/harness/broken/`. This module reads the last paragraph of each
+docstring:
+
+    '''Half of the votes make a leader.
+
+    Why students write this, and what happens then.
+
+    Part: 2A
+    Caught by: TestReElection2A: expected no leader
+    Rate: 90%
+    '''
+
+`Caught by` names a test and its message, or a piece of it, with N for each number. There may be several such lines.
+`Rate` is the smallest share of the first test's trials that should fail with this message in virtual time. If the lab's
+own checks do not notice the bug, the docstring says `Caught by: nothing`, and why. Files whose names begin with `_` are
+shared by several bugs.
+"""
+
+from __future__ import annotations
+
+import ast
+import io
+import math
+import multiprocessing
+import re
+import statistics
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import closing, redirect_stderr, redirect_stdout
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labgrade.base.paths import GALLERY, HARNESS_TESTS
+from labgrade.base.policy import Grading
+from labgrade.base.scratch import scratch_folder
+from labgrade.running.batch import Batch
+from labgrade.running.progress import run
+from labgrade.store.trial_results import Graded
+from labgrade.submissions.submission import Submission
+from labrun.command_line.options import Amount
+from labrun.hunt.execute import Target
+from labrun.hunt.search import Found, Hunt
+from labrun.record import Record, without_numbers
+from labrun.solution import locate
+from labrun.trials_table import table
+
+IMPROBABLE = 0.01  # a result that is less probable than this contradicts the docstring
+SELDOM = 0.05  # the share of a test's trials that may fail although the docstring says `Caught by: nothing`
+MAX_SCENARIOS = 3000  # of one hunt
+HOPELESS = 2  # a bug that so many hunts do not find is not hunted again
+FOLDERS = (GALLERY, GALLERY.with_name("broken_services"), HARNESS_TESTS / "broken")
+
+
+@dataclass(frozen=True)
+class Bug:
+    name: str
+    path: Path
+    part: str
+    caught_by: tuple[tuple[str, str], ...]  # test and message
+    rate: float
+
+    @property
+    def test(self) -> str:
+        """The first test that should catch it; "" if none does."""
+        return self.caught_by[0][0] if self.caught_by else ""
+
+    def is_caught(self, message: str) -> bool:
+        """Whether `message` is one with which the first test should fail."""
+        general = without_numbers(message)
+        return any(known in general for test, known in self.caught_by if test == self.test)
+
+
+def bugs(*folders: Path) -> list[Bug]:
+    """The bugs in some folders, by default the gallery's, by part and name. Raises GradingError."""
+    files: dict[str, Path] = {}
+    for path in (path for folder in folders or FOLDERS for path in folder.glob("[!_]*.py")):
+        if path.name in files:  # their results would have the same name
+            raise GradingError(f"{path}: the gallery has another {path.name}: rename yours")
+        files[path.name] = path
+    return sorted(map(_read_bug, files.values()), key=lambda bug: (bug.part, bug.name))
+
+
+def _read_bug(path: Path) -> Bug:
+    """Read a file's docstring, without executing the file. Raises GradingError."""
+    try:
+        text = ast.get_docstring(ast.parse(path.read_bytes(), str(path))) or ""
+    except (SyntaxError, ValueError) as e:
+        raise GradingError(f"{path}: it is no Python file: {e}") from None
+    facts = text.rpartition("\n\n")[2]
+    part = re.search(r"^Part: (2[ABCD]|3[AB])$", facts, re.MULTILINE)
+    caught = re.findall(r"^Caught by: (Test\w+): (.+)$", facts, re.MULTILINE)
+    rate = re.search(r"^Rate: (\d+)%$", facts, re.MULTILINE)
+    unseen = re.search(r"^Caught by: nothing$", facts, re.MULTILINE)
+    if not part:
+        raise GradingError(f"{path}: its docstring has no line 'Part: 2A' (or another part) in its last paragraph")
+    if bool(caught) == bool(unseen):
+        raise GradingError(f"{path}: its docstring needs 'Caught by: TEST: MESSAGE', or 'Caught by: nothing'")
+    if bool(caught) != bool(rate):
+        raise GradingError(f"{path}: its docstring needs 'Rate: N%' if, and only if, a test catches the bug")
+    return Bug(path.stem, path, part[1], tuple(caught), int(rate[1]) / 100 if rate else 0.0)
+
+
+def select(parts: Sequence[str], only: Sequence[str] = ()) -> list[Bug]:
+    """The bugs of some parts. If `only` has names, just the bugs with these names. Raises GradingError."""
+    known = [bug for bug in bugs() if bug.part in parts]
+    unknown = set(only) - {bug.name for bug in known}
+    if unknown:
+        raise GradingError(f"there is no {min(unknown)} in the gallery of part {' and '.join(parts)} ({GALLERY})")
+    return [bug for bug in known if not only or bug.name in only]
+
+
+def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Sequence[str] = ()) -> int:
+    """Run the bugs of some parts, each on the tests of its part.
+
+    For each bug, it prints the share of each test's trials that failed by the lab's own checks, the share that broke a
+    rule of the paper (labwatch.raft_rules), and the most frequent rule. A result contradicts the bug's docstring if the
+    docstring makes it less probable than 1%.
+
+    `grading` has the settings (its parts are ignored), and `only` names the bugs to run, all if empty. Returns 1 if a
+    result contradicts a bug's docstring. Raises GradingError.
+    """
+    selected = select(parts, only)
+    wrong = 0
+    for part in parts:
+        of_part = [bug for bug in selected if bug.part == part]
+        if not of_part:
+            continue
+        submissions = [Submission(bug.path, bug.name, solution=bug.path.name, called=bug.path.name) for bug in of_part]
+        settings = replace(grading, parts=part, trusted=True, confirm=0)
+        with scratch_folder() as out:
+            with closing(Batch(submissions, settings, out)) as batch:
+                batch.prepare()
+                for bug in of_part:
+                    for test in dict(bug.caught_by).keys() - set(batch.tests):
+                        raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(batch.tests)}")
+                run(batch, processes)
+            found = {bug: _records(bug, graded) for bug, graded in zip(of_part, batch.graded, strict=True)}
+        tests = batch.tests
+        width = max(len(bug.name) for bug in of_part)
+        print(f"\n{part}: % of {grading.trials} trials that failed, by test ({grading.mode})")
+        for number, test in enumerate(tests, 1):
+            print(f"  {number:2}  {test}")
+        print(" " * width + "".join(f"{number:>5}" for number in range(1, len(tests) + 1)) + "  paper")
+        for bug, records in found.items():
+            rates = "".join(f"{_share(records.get(test, [])):5.0%}" for test in tests)
+            share, most_frequent = _broken_rules([record for of_test in records.values() for record in of_test])
+            contradiction = _contradiction(bug, records)
+            expected = bug.caught_by[0][1] if bug.caught_by else "not seen by the lab's checks"
+            print(f"{bug.name.ljust(width)}{rates}{share:7.0%}  {contradiction or expected}{most_frequent}")
+            wrong += contradiction != ""
+    print(f"\n{wrong} results contradict the gallery" if wrong else "\nall as the gallery says")
+    return 1 if wrong else 0
+
+
+def _records(bug: Bug, graded: Graded) -> dict[str, list[Record]]:
+    """The records of a bug's trials, by test. Raises GradingError if there are none."""
+    records: dict[str, list[Record]] = {}
+    for record in graded.records()["trials"].values():
+        records.setdefault(record.test, []).append(record)
+    if graded.trouble or not records:
+        raise GradingError(f"{bug.path}: {graded.trouble or 'none of its trials has a record'}")
+    return records
+
+
+def _share(records: Sequence[Record]) -> float:
+    """The share of a test's trials that failed."""
+    return sum(not record.passed for record in records) / len(records) if records else 0.0
+
+
+def _contradiction(bug: Bug, records: dict[str, list[Record]]) -> str:
+    """How the results contradict the bug's docstring; "" if they do not."""
+    if bug.caught_by:
+        of_test = records.get(bug.test, [])
+        caught = sum(not record.passed and bug.is_caught(record.message) for record in of_test)
+        if _probability(range(caught + 1), len(of_test), bug.rate) < IMPROBABLE:
+            return f"MISSED: {bug.rate:.0%} of {bug.test} should say: {bug.caught_by[0][1]}"
+        return ""
+    for test, of_test in records.items():
+        failed = sum(not record.passed for record in of_test)
+        if _probability(range(failed, len(of_test) + 1), len(of_test), SELDOM) < IMPROBABLE:
+            return f"WRONG: 'Caught by: nothing', but {test} fails in {_share(of_test):.0%} of its trials"
+    return ""
+
+
+def _probability(failures: range, trials: int, rate: float) -> float:
+    """The probability that the number of failures is in a range."""
+    percent = round(100 * rate)  # a whole number, because floats overflow with 1030 trials
+    ways = sum(math.comb(trials, k) * percent**k * (100 - percent) ** (trials - k) for k in failures)
+    return float(ways / 100**trials)
+
+
+def _broken_rules(records: Sequence[Record]) -> tuple[float, str]:
+    """The share of trials that broke a rule of the paper, and the place in the paper of the most frequent one."""
+    broken = [message for record in records for message in record.broken[:1]]
+    places = Counter(message.rpartition("(")[2].removesuffix(")") for message in broken)
+    return len(broken) / len(records), f" | {places.most_common(1)[0][0]}" if broken else ""
+
+
+def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> None:
+    """Hunt each bug with several seeds, and print how soon it is found: the medians of the hunts that find it.
+
+    A hunt finds mistakes that break a safety property. It does not find those that only cost time or messages, because
+    it heals the network and waits before it checks the result.
+    """
+    rows = [("bug", "part", "found", "scenarios", "CPU s", "steps")]
+    context = multiprocessing.get_context("spawn")
+    with ProcessPoolExecutor(processes, mp_context=context, max_tasks_per_child=1) as pool:
+        for bug, hunts in zip(bugs, pool.map(partial(_hunt, seeds=seeds), bugs), strict=True):
+            found = [hunt for hunt in hunts if hunt]
+            share = f"{len(found)} of {len(hunts)}"
+            print(f"{bug.name}: {share}", file=sys.stderr, flush=True)
+            if found:
+                scenarios = f"{statistics.median(hunt.number for hunt in found):.0f}"
+                seconds = f"{statistics.median(hunt.cpu for hunt in found):.1f}"
+                steps = f"{statistics.median(hunt.outcome.steps for hunt in found):g}"
+            else:
+                scenarios, seconds, steps = f">{MAX_SCENARIOS}", "", ""
+            rows.append((bug.name, bug.part, share, scenarios, seconds, steps))
+    print("\n".join(table(rows, left=2)))
+
+
+def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
+    target = Target(locate.find(str(bug.path), bug.path.parent), bug.part)
+    hunts: list[Found | None] = []
+    said = io.StringIO()
+    with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):
+        for seed in seeds:
+            hunts.append(Hunt(target, seed, Amount(scenarios=MAX_SCENARIOS)).run())
+            if len(hunts) == HOPELESS and not any(hunts):
+                break
+    return hunts

@@ -1,0 +1,83 @@
+"""`explain --which-half`: run a submission's failed tests of lab 3 again, with each half replaced by the reference.
+
+The submission can read the reference in these runs. So only seeds are shown, and nothing that the runs write is kept.
+"""
+
+from __future__ import annotations
+
+import functools
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labgrade.base.scratch import scratch_folder
+from labgrade.running.launch import Processes
+from labgrade.store.grades_folder import disk_errors, read_grading, read_submissions
+from labgrade.store.trial_results import Block, Graded
+from labgrade.submissions.safe_copy import Refused
+from labgrade.submissions.submission import Submission, take
+from labgrade.worker.run_folder import Key, Run
+from labrun.solution.service import needs_service
+from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
+
+SERVICE_FILES = [REFERENCE_SERVICE.with_name(name) for name in ("server.py", "client.py", "common.py")]
+
+
+def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
+    """Yield a line for each test of lab 3 that a submission has failed, or only for `test`. Raises GradingError."""
+    grading, _ = read_grading(out)
+    submission = read_submissions(out).get(name)
+    if submission is None:
+        raise GradingError(f"there is no submission {name} in {out}")
+    first_failures: dict[str, Key] = {}
+    for key, record in sorted(Graded(submission, out / name).records()["trials"].items()):
+        has_failed = not record.passed and record.cause != "not_run"
+        if has_failed and test in ("", key.test) and needs_service(key.test, map(Path, grading.tests)):
+            first_failures.setdefault(key.test, key)
+    if not first_failures:
+        yield f"--which-half: {name} has failed no trial of {test or 'lab 3'} with a service"
+        return
+    processes = Processes(replace(grading, mode="sim"), out)
+    for key in first_failures.values():
+        try:
+            with disk_errors(out):
+                verdict = compare_halves(functools.partial(_first_failure_of, processes, submission, key))
+        except Refused as e:
+            raise GradingError(str(e)) from None
+        yield f"{key.test}: {verdict}"
+
+
+def _first_failure_of(processes: Processes, submission: Submission, first: Key, half: Half) -> int | None:
+    """Run trials from `first` on with one half of the submission. Return the first seed that fails, or None."""
+    keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
+    with scratch_folder() as copy, scratch_folder() as results:
+        take(submission, copy)
+        mixed = _replace_other_half(submission, copy, half)
+        run = Run(results / "run")
+        with processes.start(Block(Graded(mixed, results), "trials", keys), copy, run, ["-x"], subprocess.DEVNULL) as p:
+            while p.wait(1) is None:
+                pass
+        passed = {Key(record.test, record.trial) for record in run.new_records() if record.passed}
+    return next((processes.grading.seed + key.trial for key in keys if key not in passed), None)
+
+
+def _replace_other_half(submission: Submission, copy: Path, kept: Half) -> Submission:
+    """Put the reference for the other half into the copy of a submission. Return the submission that runs it."""
+    root = copy / submission.solution.partition("/")[0]
+    if not root.is_dir():
+        raise Refused(f"{submission.name} is a single file, so it has no service")
+    if kept == "Raft":
+        for clerk in list(root.rglob("client.py")):
+            if clerk.with_name("server.py").exists():
+                clerk.unlink()  # the grader takes a folder with both files for the service
+    folder = Path(tempfile.mkdtemp(prefix="reference_", dir=root))
+    folder.chmod(0o755)  # the submission may run as another user
+    for file in SERVICE_FILES if kept == "Raft" else [REFERENCE_RAFT]:
+        Path(shutil.copyfile(file, folder / file.name)).chmod(0o644)
+    if kept == "Raft":
+        return submission
+    return replace(submission, solution=(folder / REFERENCE_RAFT.name).relative_to(copy).as_posix())

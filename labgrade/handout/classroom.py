@@ -1,0 +1,38 @@
+"""Make a template repository for GitHub: a handout with a workflow that scores each push."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from dataclasses import asdict, replace
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading, parts_of
+from labgrade.handout.contents import Handout
+from labrun.solution.service import is_service_test, needs_service
+
+WORKFLOW = Path(__file__).parent / "workflow"
+
+
+def make_classroom(folder: Path, grading: Grading, names: list[str]) -> list[str]:
+    """Write a template repository for GitHub. Return lines that describe it. Raises GradingError.
+
+    It is a handout with a GitHub Actions workflow that scores each push by the policy `grading`; `names` are its tests.
+    The workflow runs without a sandbox, and the student can change it: use it for feedback, and not for grades.
+    """
+    own = list(map(Path, grading.tests))
+    of_lab = [name for name in names if not is_service_test(name) or needs_service(name, own)]
+    lines = Handout(max(parts_of(of_lab), default="2D"), own, False, grading, names).make(folder)
+    try:
+        github = folder / ".github"
+        (github / "workflows").mkdir(parents=True)
+        shutil.copyfile(WORKFLOW / "grade.yml", github / "workflows" / "grade.yml")
+        shutil.copyfile(WORKFLOW / "grade.py", github / "grade.py")
+        points = {name: grading.worth(name) for name in names}
+        policy = asdict(replace(grading, trials=grading.all_trials, confirm=0, points=points, tests=[]))
+        policy["limit"] = grading.limit
+        (github / "policy.json").write_text(json.dumps(policy, indent=1))
+    except OSError as e:
+        raise GradingError(f"cannot write the workflow: {e}") from None
+    return [*lines, "push it to GitHub, and mark it as a template repository in its settings"]

@@ -1,0 +1,1 @@
+"""The results of a grading: scores, pages and the files to upload."""

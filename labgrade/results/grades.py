@@ -1,0 +1,309 @@
+"""Grades: the score of a submission and the reasons for it, from the records of its trials.
+
+labrun.scoring computes the points of a test from the numbers of passed trials. A submission that could not be graded
+has a `reason` and no points.
+
+`grades.json` stores the grades, so `Grade` and the classes of its fields are also the schema of this file. There, as in
+`grades.csv`, the numbers of a test's trials do not include the further ones (`as_stored`).
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import msgspec
+
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.wording import listed, shown_path
+from labgrade.running.batch import Batch
+from labgrade.running.busy_machine_retries import STILL_TOO_BUSY
+from labgrade.store.trial_counts import count_trials, trials_wanted
+from labgrade.store.trial_results import Graded
+from labgrade.students.score_column import scaled
+from labgrade.worker.run_folder import Key, Stage
+from labrun.record import Cause, Record, without_numbers
+from labrun.sanitize import shown
+from labrun.trials_table import counted, grouped
+
+MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
+MAX_WARNING = 200  # characters
+CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a Raft has done anything
+
+
+@dataclass
+class Failure:
+    """Failures of one test whose messages differ only in numbers."""
+
+    message: str
+    seeds: list[int]  # of the failed trials; empty for trials without a record
+    repeat: str  # the command that repeats one of the trials
+    stage: Stage = "trials"
+    cause: Cause = ""
+    causes: list[str] = field(default_factory=list)  # likely mistakes in the solution, from one of the trials
+    log: str = ""  # file of one of the trials, relative to the folder with the submission's results
+    picture: str = ""  # like `log`
+
+
+@dataclass
+class TestGrade:
+    test: str
+    passed: int
+    trials: int
+    score: float
+    max_score: float
+    failures: list[Failure]
+    isolated_passed: int = 0  # those of the next field that passed
+    isolated_trials: int = 0  # those of `trials` that the policy's `confirm` has added (labgrade.store.trial_counts)
+    warnings: dict[str, int] = field(default_factory=dict)  # each warning, and the number of passed trials that had it
+    loads: int = 0  # trials that were run again, because the machine was too busy
+    broken: int = 0  # trials in which a rule of the paper was broken
+    unchecked: list[str] = field(default_factory=list)  # rules that could not be judged, and why
+
+    __test__ = False  # pytest would collect this class, because its name begins with Test
+
+
+@dataclass
+class HuntResult:
+    """The result of the hunt in one part: a scenario that fails, or a hunt that did not finish."""
+
+    part: str
+    cause: Cause
+    message: str
+    story: str  # the failing scenario as a lab test; "" if the hunt did not finish
+    repeat: str
+    cost: float  # points that the submission loses for the scenario
+
+
+@dataclass
+class Grade:
+    name: str
+    path: str
+    score: float
+    max_score: float
+    student: str = ""
+    id: str = ""
+    platform: str = ""  # "moodle" or "canvas" if the file comes from its export
+    late: bool = False
+    penalty: float = 0.0  # points lost for being late
+    solution: str = ""  # the file that was chosen as the solution, and why
+    digest: str = ""  # of the submission's files
+    lab: str = ""  # the version of the lab that judged it
+    notes: list[str] = field(default_factory=list)
+    reason: str = ""  # why it could not be graded
+    look: list[str] = field(default_factory=list)  # remarks for a human to look at
+    tests: list[TestGrade] = field(default_factory=list)
+    hunted: list[HuntResult] = field(default_factory=list)  # the failures that hunts have found
+    names: str = ""  # of its students, from the class list
+    max_in_class_list: float = 0.0  # the maximum score there, if it has one: pages and uploads use its scale
+    withheld: str = ""  # why the score may be wrong, and so is not uploaded
+
+    @property
+    def lateness(self) -> str:
+        return f"late: {self.penalty:g} points are lost" if self.penalty else ""
+
+
+def read_grades(out: Path) -> tuple[dict[str, Grade], Grading]:
+    """The grades in `grades.json` by the submissions' names, and the settings of the grading. Raises GradingError."""
+    file = out / "grades.json"
+    try:
+        whole = json.loads(file.read_text())
+        grades = msgspec.convert(whole["submissions"], list[Grade])
+        grading = msgspec.convert(whole["settings"], Grading)
+    except OSError as e:
+        raise GradingError(f"{file}: {e.strerror}: run `grade` to its end first") from None
+    except (ValueError, KeyError, TypeError):
+        raise GradingError(f"{file} is damaged: repeat the `grade` command to write it again") from None
+    for t in (t for g in grades for t in g.tests):
+        # The third release had no mark, and wrote the numbers of all trials twice
+        if whole.get("separate_trials") or (t.isolated_passed, t.isolated_trials) != (t.passed, t.trials):
+            t.passed, t.trials = t.passed + t.isolated_passed, t.trials + t.isolated_trials
+    return {g.name: g for g in grades}, grading
+
+
+def as_stored(g: Grade) -> Grade:
+    """The grade as `grades.json` and `grades.csv` have it: with the further trials apart from the others."""
+    tests = [replace(t, passed=t.passed - t.isolated_passed, trials=t.trials - t.isolated_trials) for t in g.tests]
+    return replace(g, tests=tests)
+
+
+def on_class_scale(g: Grade) -> Grade:
+    """The grade as students see it: with all its points on the scale of the class list."""
+
+    def converted(points: float) -> float:
+        return scaled(points, g.max_score, g.max_in_class_list)
+
+    tests = [replace(t, score=converted(t.score), max_score=converted(t.max_score)) for t in g.tests]
+    hunted = [replace(found, cost=converted(found.cost)) for found in g.hunted]
+    score, max_score, penalty = map(converted, (g.score, g.max_score, g.penalty))
+    return replace(g, score=score, max_score=max_score, penalty=penalty, tests=tests, hunted=hunted)
+
+
+def grade(batch: Batch, graded: Graded) -> Grade:
+    """Compute the grade of a submission. Raises OSError if its records cannot be read."""
+    s, g = graded.submission, batch.grading
+    known = graded.records()
+    tests = [_grade_test(batch, graded, known, test) for test in batch.tests]
+    hunted = _grade_hunts(g, known, tests)
+    score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
+    penalty = round(score * g.late_penalty, 2) if s.late else 0.0
+    return Grade(
+        name=s.name,
+        path=shown(str(s.path)),
+        score=round(score - penalty, 2),
+        max_score=round(sum(t.max_score for t in tests), 2),
+        student=s.student,
+        id=s.id,
+        platform=s.platform,
+        late=s.late,
+        penalty=penalty,
+        solution=s.how,
+        digest=s.digest,
+        lab=graded.lab,
+        notes=list(s.notes),
+        reason=graded.trouble,
+        look=[*s.doubts, *map(hunt_summary, hunted), *_remarks(tests)],
+        tests=tests,
+        hunted=hunted,
+        withheld=_why_withheld(batch, graded),
+    )
+
+
+def _why_withheld(batch: Batch, graded: Graded) -> str:
+    s = graded.submission
+    if graded.outdated:
+        return f"{graded.outdated} since it was graded. Run `grade` again"
+    if s.undecided:
+        command = f"regrade {shown_path(batch.out)} {s.name} --file FILE"
+        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
+    if batch.grading.hunt_cost and batch.left(graded, "hunt"):
+        return "its hunt has not run. Run `grade` again"
+    return ""
+
+
+def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Sequence[TestGrade]) -> list[HuntResult]:
+    """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
+    hunted = []
+    for key, r in known["hunt"].items() if g.hunt else ():
+        part = key.test[-2:]
+        earned = sum(t.score for t in tests if t.test.endswith(part))
+        cost = round(earned * g.hunt_cost, 2) if r.story else 0.0
+        if not r.passed:
+            hunted.append(HuntResult(part, r.cause, r.message, r.story, r.repeat, cost))
+    return hunted
+
+
+def hunt_summary(found: HuntResult) -> str:
+    cost = f", which costs {found.cost:g} points" if found.cost else ""
+    return f"{found.part}: {'a hunt found' if found.story else 'the hunt'}: {found.message}{cost}"
+
+
+def _remarks(tests: Sequence[TestGrade]) -> list[str]:
+    """Describe missing trials and warnings for a human.
+
+    Texts that differ only in numbers become one remark, which begins with the names of their tests.
+    """
+    found = [(t.test, f.message, 0) for t in tests for f in t.failures if not f.seeds and f.cause != "import"]
+    found += [(t.test, warning, trials) for t in tests for warning, trials in t.warnings.items()]
+    kinds: dict[str, list[tuple[str, str, int]]] = {}
+    for test, text, trials in found:
+        kinds.setdefault(without_numbers(text), []).append((test, text, trials))
+    remarks = []
+    for kind in kinds.values():
+        passed = sum(trials for *_, trials in kind)
+        names = listed([*dict.fromkeys(test for test, *_ in kind)])
+        remarks.append(f"{names}: {kind[0][1]}" + f" (in {passed} trials that passed)" * bool(passed))
+    rest = len(remarks) - MAX_REMARKS
+    return remarks if rest <= 0 else [*remarks[:MAX_REMARKS], f"and {rest} other remarks"]
+
+
+def is_finished(g: Grade) -> bool:
+    """Whether all trials have a record. Otherwise the score may rise, and must not be uploaded."""
+    return not any(f.cause in ("not_run", "load") and not f.seeds for t in g.tests for f in t.failures)
+
+
+def could_not_be_graded(g: Grade) -> bool:
+    """Whether a submission has no Raft that starts. A person should look at it, so uploads have no score for it."""
+    causes = {failure.cause for t in g.tests for failure in t.failures if failure.cause != "not_run"}
+    cannot_run = causes and causes <= CANNOT_RUN and not any(t.passed for t in g.tests)
+    return is_finished(g) and bool(g.reason or cannot_run)
+
+
+def paper_summary(g: Grade) -> str:
+    """The result of checking the paper's rules, in a word or two; "" if the submission has not run."""
+    has_run = any(t.passed or {f.cause for f in t.failures} - {"exit", "import", "not_run"} for t in g.tests)
+    if g.reason or not has_run:
+        return ""
+    broken = sum(t.broken for t in g.tests)
+    if broken:
+        return f"{broken} broken"
+    return "unchecked" if any(t.unchecked for t in g.tests) else "ok"
+
+
+def _grade_test(batch: Batch, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str) -> TestGrade:
+    g, points = batch.grading, batch.grading.worth(test)
+    if graded.trouble:
+        failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
+        return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm)
+    counts = count_trials(graded, test, g)
+    records = [*_of_test(known["trials"], test, trials_wanted(graded, test, g)), *_of_test(known["isolated"], test)]
+    failures = list(_failures(records))
+    if counts.missing:
+        load = graded.loads[test] and not batch.out_of_time
+        missing = f"{counted(counts.missing, 'trial')} without a record: {STILL_TOO_BUSY if load else batch.stopped}"
+        failures.append(Failure(missing, [], "", cause="load" if load else "not_run"))
+    return TestGrade(
+        test=test,
+        passed=counts.passed,
+        trials=counts.wanted,
+        score=round(points * counts.share, 2),
+        max_score=points,
+        failures=failures,
+        isolated_passed=counts.further_passed,
+        isolated_trials=counts.further,
+        warnings=_count_warnings([r.warnings for r in records if r.passed]),
+        loads=graded.loads[test],
+        broken=sum(bool(r.broken) for r in records),
+        unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),
+    )
+
+
+def _of_test(known: dict[Key, Record], test: str, limit: int | None = None) -> list[Record]:
+    """The records of a test's first `limit` trials, or of all, in the order of the trials."""
+    return [known[key] for key in sorted(known) if key.test == test and (limit is None or key.trial < limit)]
+
+
+def _count_warnings(warnings: list[tuple[str, ...]]) -> dict[str, int]:
+    """Count the trials by kind of warning. Warnings of a kind differ only in numbers, and the first one names it."""
+    kinds: dict[str, str] = {}
+    for warning in itertools.chain(*warnings):
+        kinds.setdefault(without_numbers(warning), shown(warning, MAX_WARNING))
+    return Counter(kinds[kind] for of_trial in warnings for kind in dict.fromkeys(map(without_numbers, of_trial)))
+
+
+_TEST_PATH = re.compile(r"^pytest ('[^']*'|[^-'\s]\S*) ")
+"""Matches `pytest PATH` in a command that repeats a trial of a test written by the course.
+
+Students need no PATH: their copy of the lab has this test in its folder `tests`, where pytest finds it.
+"""
+
+
+def _failures(records: Sequence[Record]) -> Iterable[Failure]:
+    """Group the failed trials by kind."""
+    for kind in grouped(records):
+        first = next((r for r in kind if r.log), kind[0])
+        yield Failure(
+            first.message,
+            seeds=sorted(r.seed for r in kind),
+            repeat=_TEST_PATH.sub("pytest ", first.repeat),
+            cause=first.cause,
+            causes=next((list(r.causes) for r in kind if r.causes), []),
+            log=first.log or "",
+            picture=next((r.picture for r in kind if r.picture), ""),
+        )

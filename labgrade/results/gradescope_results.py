@@ -1,0 +1,36 @@
+"""A grade as Gradescope's results.json: https://gradescope-autograders.readthedocs.io/en/latest/specs/."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labgrade.results.grades import Grade
+from labgrade.results.texts import describe_submission, describe_test
+
+
+def gradescope_results(g: Grade, rule: str) -> dict[str, Any]:
+    """The useful fields of Gradescope's specification. The autograder adds the execution time."""
+    tests = [
+        {
+            "name": t.test,
+            "number": str(number),
+            "score": t.score,
+            "max_score": t.max_score,
+            "status": "passed" if t.score == t.max_score else "failed",
+            "output": "\n".join(describe_test(t, rule)),
+            "output_format": "text",
+            "tags": sorted({f.cause for f in t.failures if f.cause}),
+            "visibility": "visible",
+            "extra_data": {"seeds": sorted({seed for f in t.failures for seed in f.seeds})[:100]},
+        }
+        for number, t in enumerate(g.tests, 1)
+    ]
+    return {
+        "score": g.score,
+        "output": g.reason or "\n".join([f"{g.score:g} of {g.max_score:g} points", *describe_submission(g)]),
+        "output_format": "text",
+        "visibility": "visible",
+        "stdout_visibility": "hidden",
+        "tests": tests,
+        "extra_data": {"lab": g.lab, "digest": g.digest, "look": g.look},
+    }

@@ -1,0 +1,50 @@
+"""Grades without anything that identifies a student."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+from labgrade.results.grades import Grade
+from labgrade.submissions.export_names import names_a_person, parse_name, without_suffix
+
+UNREADABLE = "no Raft could be read from this submission"
+FILE = re.compile(r"""[^\s'"(),:]+\.(?:py|zip|tar|gz|tgz)\b""")
+
+
+def anonymize(grades: Iterable[Grade]) -> list[Grade]:
+    """Number the grades in an order that depends on the submissions' content and not on their names."""
+    drawn = sorted(grades, key=lambda g: hashlib.sha256(f"{g.digest}{g.name}".encode()).digest())
+    width = len(str(len(drawn)))
+    return [_hide(g, f"submission-{number:0{width}}") for number, g in enumerate(drawn, 1)]
+
+
+def _hide(g: Grade, own: str) -> Grade:
+    """The grade under the name `own`, without names, digests, logs, pictures, and remarks for staff.
+
+    The reason why a submission could not be read may list its files, so a general sentence replaces it.
+    """
+    file = g.path.rpartition("/")[2]
+    names = {g.name, g.student, g.id, without_suffix(file), without_suffix(parse_name(file).file)}
+    names |= {word for word in re.split(r"\W+", f"{g.student} {g.names}") if len(word) > 2}
+    found = "|".join(map(re.escape, sorted(filter(names_a_person, names), key=len, reverse=True))) or r"(?!)"
+    whole_words = re.compile(rf"(?<![^\W_])(?:{found})(?![^\W_])", re.IGNORECASE)  # an underscore separates words
+
+    def hidden(text: str) -> str:
+        return UNREADABLE if text == g.reason != "" else FILE.sub("raft.py", whole_words.sub(own, text))
+
+    tests = []
+    for t in g.tests:
+        failures = [
+            replace(f, message=hidden(f.message), repeat=hidden(f.repeat), causes=[], log="", picture="")
+            for f in t.failures
+        ]
+        warnings = {hidden(warning): count for warning, count in t.warnings.items()}
+        tests.append(replace(t, failures=failures, warnings=warnings))
+    hunted = [
+        replace(found, message=hidden(found.message), story=hidden(found.story), repeat=hidden(found.repeat))
+        for found in g.hunted
+    ]
+    return Grade(own, "", g.score, g.max_score, lab=g.lab, reason=hidden(g.reason), tests=tests, hunted=hunted)

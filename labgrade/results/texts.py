@@ -1,0 +1,172 @@
+"""Grades as text: the table at the end of a grading, the reasons for a submission's grade, and messages to students."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.wording import listed
+from labgrade.results.grades import (
+    Grade,
+    TestGrade,
+    could_not_be_graded,
+    hunt_summary,
+    on_class_scale,
+    paper_summary,
+    read_grades,
+)
+from labgrade.students.matching import Matches
+from labgrade.students.roster import Roster
+from labrun.trials_table import counted, shown_seeds, table
+
+MESSAGE = 200  # the most characters of a message in a table
+NAMES = 30  # the most characters of students' names in a table
+NOTHING_RECEIVED = "We have not received your Raft."
+
+
+def describe_test(t: TestGrade, rule: str) -> list[str]:
+    """The lines that a student reads about a test."""
+    lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must" if rule == "all" else "")]
+    for failure in t.failures:
+        lines += ["", failure.message]
+        lines += [f"    likely cause: {cause}" for cause in failure.causes]
+        if failure.seeds:
+            lines.append(f"    with {shown_seeds(failure.seeds)}")
+        if failure.repeat:
+            lines.append(f"    repeat with: {failure.repeat}")
+    return lines
+
+
+def closing_table(grades: Sequence[Grade], grading: Grading, tests: Sequence[str]) -> list[str]:
+    """A row for each submission, with its first failure."""
+    paper, named = grading.paper != "off", any(g.names for g in grades)
+    titles = [test.removeprefix("Test") for test in tests]
+    rows = [["submission", *["student"] * named, "score", *titles, *["paper"] * paper, ""]]
+    for g in grades:
+        score = "none" if could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
+        counts = [f"{t.passed}/{t.trials}" for t in g.tests]
+        remarks = "; ".join(filter(None, [g.lateness, first_failure(g)[:MESSAGE]]))
+        rows.append([g.name, *[g.names[:NAMES]] * named, score, *counts, *[paper_summary(g) or "-"] * paper, remarks])
+    submitted, trials = counted(len(grades), "submission"), counted(grading.all_trials, "trial")
+    lines = [f"{submitted}, {trials} from seed {grading.seed} on, {grading.mode}:", *table(rows, left=1 + named)]
+    if loads := sum(t.loads for g in grades for t in g.tests):
+        lines += ["", f"run again, as the machine was too busy to judge: {counted(loads, 'trial')}"]
+    return lines
+
+
+def unchecked_rules(g: Grade) -> str:
+    """One line about the rules of the paper that could not be checked; "" if all could."""
+    rules = list(dict.fromkeys(rule.removeprefix("not checked: ") for t in g.tests if t.passed for rule in t.unchecked))
+    return "".join(rules[:1])[:MESSAGE] + (f" (and {len(rules) - 1} more)" if len(rules) > 1 else "")
+
+
+def first_failure(g: Grade) -> str:
+    """The first line of the first test's failure."""
+    return next((t.failures[0].message.partition("\n")[0] for t in g.tests if t.failures), "")
+
+
+def describe_submission(g: Grade) -> list[str]:
+    """The lines that a student reads above the results of the tests."""
+    judged = f"judged by lab {g.lab}; the digest of the submission begins with {g.digest[:12]}" if g.lab else ""
+    return list(filter(None, [g.lateness, g.reason, f"graded: {g.solution}" * bool(g.solution), *g.notes, judged]))
+
+
+def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
+    """All lines that a student reads about a submission, or about one of its tests."""
+    g = on_class_scale(g)
+    who = f"{g.name} ({g.names})" if g.names else g.name
+    score = "no score" if could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
+    lines = [f"{who}: {score}", *describe_submission(g)]
+    for t in g.tests if not g.reason else ():
+        if test in ("", t.test):
+            lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
+            lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
+            lines += [f"  warning: {warning} (in {count} trials)" for warning, count in t.warnings.items()]
+    for found in g.hunted if not test else ():
+        lines += ["", hunt_summary(found), *(f"    {line}".rstrip() for line in found.story.splitlines())]
+        lines.append(f"  repeat with: {found.repeat}")
+    return lines
+
+
+def explain(out: Path, name: str, test: str = "") -> list[str]:
+    """The reasons for a submission's grade, or for one test with its logs. Raises GradingError."""
+    grades, grading = read_grades(out)
+    if name not in grades:
+        raise GradingError(f"there is no submission {name} in {out}; there are {', '.join(grades)}")
+    g = grades[name]
+    if test not in ("", *(t.test for t in g.tests)):
+        raise GradingError(f"there is no test {test} among {', '.join(t.test for t in g.tests)}")
+    lines = describe_grade(g, grading.rule, test)
+    lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
+    unchecked = dict.fromkeys(rule for t in g.tests if t.passed and test in ("", t.test) for rule in t.unchecked)
+    lines += ["", "the paper's rules:", *(f"  {rule}" for rule in unchecked)] if unchecked else []
+    for failure in (f for t in g.tests if test in ("", t.test) for f in t.failures if f.log):
+        if test:
+            log = (out / name / failure.log).read_text(errors="replace").rstrip()
+            lines += ["", f"----- {failure.log}", log]
+        else:
+            lines.append(f"  log: {out / name / failure.log}")
+        if failure.picture:
+            lines.append(f"  picture: {out / name / failure.picture}")
+    return lines
+
+
+class Message(NamedTuple):
+    """A message for the students of a submission, or for a student without one."""
+
+    submission: str
+    to: str
+    emails: tuple[str, ...]
+    text: str
+
+
+@dataclass(frozen=True)
+class Agenda:
+    """The things that the staff should attend to, the most urgent first."""
+
+    questions: Sequence[str] = ()  # their answers may change scores
+    to_contact: Sequence[Message] = ()
+    missing: Sequence[Message] = ()
+    similar: Sequence[Sequence[str]] = ()
+
+
+def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
+    """The agenda for the terminal, followed by the remarks on the grades."""
+    missing = f"{counted(len(agenda.missing), 'student')} without a submission"
+    sections = {
+        "questions": agenda.questions,
+        "write to these students, who have no score": [f"{_address(m)}: {m.text}" for m in agenda.to_contact],
+        missing: list(map(_address, agenda.missing)),
+        "the same code except for names, comments and layout": list(map(listed, agenda.similar)),
+        "look at": [f"{g.name}: {remark}" for g in grades for remark in g.look],
+        "rules of the paper that were not checked": [f"{g.name}: {x}" for g in grades if (x := unchecked_rules(g))],
+    }
+    return [
+        line for title, items in sections.items() if items for line in ("", f"{title}:", *(f"  {x}" for x in items))
+    ]
+
+
+def _address(m: Message) -> str:
+    return " ".join(dict.fromkeys((m.to, *m.emails)))
+
+
+def ungraded_submissions(grades: Iterable[Grade], matches: Matches) -> list[Message]:
+    """The messages for the submissions that could not be graded, or whose Raft cannot start."""
+    found = []
+    for g in filter(could_not_be_graded, grades):
+        emails = tuple(student.email for student in matches.students.get(g.name, ()) if student.email)
+        text = f"Your submission could not be graded: {(g.reason or first_failure(g)).rstrip('.')}."
+        found.append(Message(g.name, matches.names(g.name) or g.student or g.name, emails, text))
+    return found
+
+
+def missing_submissions(roster: Roster | None, matches: Matches) -> list[Message]:
+    """The messages for the students to whom no submission can belong."""
+    students = {student.who: student for student in reversed(roster.students)} if roster else {}
+    missing = [x for who, x in students.items() if not matches.submissions[who] and who not in matches.in_doubt]
+    missing.sort(key=lambda student: student.row)
+    return [Message("", x.label, (x.email,) if x.email else (), NOTHING_RECEIVED) for x in missing]

@@ -1,0 +1,1 @@
+"""Run the missing trials of a class, on this machine or on a cluster."""

@@ -1,0 +1,216 @@
+"""Grade on more than one machine with Dask's `distributed`, the extra `cluster`. docs/course.md shows how to start it.
+
+Everyone who can connect to the scheduler can run programs on all workers.
+
+The grader sends blocks of trials to the workers. A block (Job) contains a copy of the submission, the course's own
+tests and the grading. The worker returns the records (Done), and the grader stores them like those of its own machine.
+In virtual time a seed gives the same record on every machine, except for the seconds that the trial took. A grading may
+therefore begin on a cluster and continue without one.
+
+- Each worker needs the grader's version of the lab; with another one, the grading ends with an error that names the
+  worker. The scheduler does not need the lab.
+- Submissions run in sandboxed child processes of the worker, as they do without a cluster.
+- In real time, give a machine no more worker threads than it has processors.
+
+`dask worker` limits only the memory of its own process, not of its child processes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import hashlib
+import logging
+import os
+import re
+import threading
+import time
+from collections.abc import Sequence
+from concurrent.futures import CancelledError, Future, wait
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.scratch import scratch_folder
+from labgrade.running.block_runner import Runner
+from labgrade.running.launch import Processes
+from labgrade.sandbox.kinds import SandboxError
+from labgrade.store.trial_results import Block, CostlyFailures, Graded
+from labgrade.submissions.safe_copy import make_folder
+from labgrade.submissions.submission import Submission, take
+from labgrade.worker.run_folder import Key, Run, Stage
+from labrun import HOME
+from labrun.version import lab_version
+
+POLL = 0.5  # s between two checks whether the scheduler is lost
+SCHEDULER_TIMEOUT = 5.0  # s without an answer, after which the scheduler counts as lost
+CONNECT_TIMEOUT = 20.0  # s
+BLOCKS_PER_THREAD = 2  # one runs, and one waits at the worker
+RUN_BLOCK = "__import__('labgrade.cluster', fromlist=['_']).run_block(job)"  # a name that workers of all releases know
+"""The expression that a worker evaluates. With a function instead, the scheduler would import the function's module."""
+
+
+@dataclass(frozen=True)
+class Job:
+    """A block of trials with all that a worker needs."""
+
+    version: str
+    grading: Grading
+    submission: dict[str, Any]  # the fields of the Submission that a worker needs
+    files: dict[bytes, bytes]  # the submission in copy/ and the course's tests in tests/; a path may be no valid UTF-8
+    stage: Stage
+    todo: list[Key]
+    costly: dict[str, CostlyFailures]  # by test
+
+
+@dataclass(frozen=True)
+class Done:
+    """The result of a Job."""
+
+    worker: str
+    version: str  # of the worker's lab
+    error: str = ""  # why the worker cannot run trials
+    trouble: str = ""  # why the submission cannot be graded
+    not_judged: bool = False
+    log: str = ""  # the traceback for `trouble`
+    runs: Sequence[dict[str, bytes]] = ()  # the files of each run (Run.packed)
+
+
+@functools.cache
+def version() -> str:
+    """Return the version of the lab and a digest of the grader's files."""
+    digest = hashlib.sha256()
+    for file in sorted((HOME / "labgrade").rglob("*.py")):
+        digest.update(file.relative_to(HOME).as_posix().encode() + b"\0" + file.read_bytes())
+    return f"{lab_version()}, grader {digest.hexdigest()[:12]}"
+
+
+class Cluster:
+    """Runs blocks of trials on a cluster, with the same methods as Runner. Raises GradingError.
+
+    `address` is the scheduler's address, or the path of its scheduler file.
+    """
+
+    def __init__(self, address: str, runner: Runner) -> None:
+        self._address = address
+        self._runner = runner
+        try:
+            import distributed
+        except ImportError:
+            raise self._error('it needs Dask. In the folder of the lab, run: pip install -e ".[cluster]"') from None
+        if not os.path.isfile(address) and not re.search(r"://|:\d+$", address):
+            raise self._error("there is no such scheduler file, and an address looks like tcp://host:8786")
+        logging.getLogger("distributed").setLevel(logging.CRITICAL)  # users see a GradingError instead
+        where: dict[str, Any] = {"scheduler_file": address} if os.path.isfile(address) else {"address": address}
+        try:
+            self._client = distributed.Client(**where, timeout=CONNECT_TIMEOUT, set_as_default=False)
+        except (OSError, ValueError, TimeoutError) as e:
+            raise self._error(f"no scheduler answers ({e})") from None
+        self._lost_worker: type[Exception] = distributed.scheduler.KilledWorker
+        self._executor = self._client.get_executor(pure=False)
+        self._last_answer = time.monotonic()
+        self._stop = threading.Event()
+
+    def _error(self, text: str) -> GradingError:
+        return GradingError(f"--cluster {self._address}: {text}")
+
+    def max_blocks(self, stage: Stage, again: int) -> int:
+        """The number of blocks that may be at the workers at once, which grows with the cluster."""
+        threads = 0
+        with contextlib.suppress(Exception):  # `_store` reports a lost scheduler
+            threads = sum(self._client.nthreads().values())
+        return BLOCKS_PER_THREAD * threads or 1
+
+    def run(self, block: Block) -> None:
+        """Run a block on a worker. If the worker is lost, no trial has a record, and the batch runs them again."""
+        with block.graded.errors_as_trouble():
+            self._store(block, self._executor.submit(eval, RUN_BLOCK, {"job": self._job(block)}))
+
+    def _job(self, block: Block) -> bytes:
+        """Return an encoded Job. Raises Refused if the submission can no longer be copied."""
+        s, grading = block.graded.submission, self._runner.grading
+        files = {os.fsencode(f"tests/{Path(test).name}"): Path(test).read_bytes() for test in grading.tests}
+        with scratch_folder() as scratch:
+            take(s, scratch)
+            for path in filter(Path.is_file, scratch.rglob("*")):
+                files[os.fsencode(f"copy/{path.relative_to(scratch)}")] = path.read_bytes()
+        fields = {"name": s.name, "solution": s.solution, "called": s.called, "digest": s.digest}
+        job = Job(version(), grading, fields, files, block.stage, block.left, block.graded.costly)
+        return msgspec.msgpack.encode(job)
+
+    def _store(self, block: Block, future: Future[Any]) -> None:
+        """Wait for a worker's result, and store it like those of this machine."""
+        while not wait([future], POLL).done:
+            if self._stop.is_set():
+                return
+            if self._client.status == "running":
+                self._last_answer = time.monotonic()
+            elif time.monotonic() - self._last_answer > SCHEDULER_TIMEOUT:
+                raise self._gone(self._client.status)
+        try:
+            found = msgspec.msgpack.decode(future.result(), type=Done)
+        except self._lost_worker:
+            return
+        except (CancelledError, OSError) as e:
+            raise self._gone(str(e) or type(e).__name__) from None
+        except ModuleNotFoundError as e:
+            raise self._error(f"a worker cannot import the lab ({e}): install the same lab there") from None
+        except msgspec.ValidationError:
+            raise self._error("a worker has another version of the lab: install the same there") from None
+        if found.version != version():
+            versions = f"has lab {found.version}, and here it is {version()}"
+            raise self._error(f"the worker {found.worker} {versions}: install the same there")
+        if found.error:
+            raise self._error(f"the worker {found.worker} cannot run trials: {found.error}")
+        for files in found.runs:
+            self._runner.adopt(block, files)
+        if found.trouble:
+            block.graded.trouble, block.graded.not_judged = found.trouble, found.not_judged
+            block.graded.log_trouble(found.log)
+
+    def _gone(self, why: str) -> GradingError:
+        return self._error(
+            f"the scheduler does not answer any more ({why}). Nothing is lost: the same command goes on, on this "
+            "cluster when it is there again, on another one, or without --cluster"
+        )
+
+    def stop(self) -> None:
+        """Wait for no more results. Blocks that run on a worker end by themselves."""
+        self._stop.set()
+
+    def close(self) -> None:
+        with contextlib.suppress(Exception):
+            self._client.close(timeout=2)
+
+
+def run_block(data: bytes) -> bytes:
+    """Run an encoded Job and return an encoded Done. Run nothing if the grader has another version."""
+    done = Done(f"{os.uname().nodename}, process {os.getpid()}", version())
+    if msgspec.msgpack.decode(data)["version"] == version():
+        try:
+            done = _run(msgspec.msgpack.decode(data, type=Job), done)
+        except (OSError, SandboxError, GradingError) as e:
+            done = replace(done, error=f"{type(e).__name__}: {e}")
+    return msgspec.msgpack.encode(done)
+
+
+def _run(job: Job, done: Done) -> Done:
+    with scratch_folder() as scratch:
+        for name, content in job.files.items():
+            file = scratch / os.fsdecode(name)
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
+        (path,) = (scratch / "copy").iterdir()
+        results = scratch / "results"
+        make_folder(results)
+        graded = Graded(Submission(path, **job.submission), results, costly=job.costly)
+        grading = replace(job.grading, tests=[f"{scratch}/tests/{Path(test).name}" for test in job.grading.tests])
+        Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo))
+        runs = [Run(run).packed() for run in sorted(graded.runs.glob("*"))]
+        trouble = results / "trouble.log"
+        log = trouble.read_text(errors="replace") if trouble.exists() else ""
+        return replace(done, trouble=graded.trouble, not_judged=graded.not_judged, log=log, runs=runs)

@@ -1,0 +1,133 @@
+"""Start the processes of a grading: pytest with the lab's tests, with captured output and limits.
+
+The process that runs trials is a judge: it executes no line of the submission, has the grader's rights, and starts each
+server in the sandbox (labgrade.worker.plugin). In a hunt, the submission and the harness share a process in the
+sandbox, which is much faster. The gallery's trusted Rafts also share one with the harness, but without a sandbox. A
+process starts in a copy of the submission's folder, or for a trusted Raft in the folder itself.
+"""
+
+from __future__ import annotations
+
+import compileall
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from labgrade.base import paths
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.selection import collect, pytest_arguments
+from labgrade.sandbox.kinds import MEGABYTE, OVERHEAD, Limits, Process, SandboxError, choose
+from labgrade.sandbox.servers import describe_servers
+from labgrade.store.trial_results import Block
+from labgrade.submissions.safe_copy import Refused
+from labgrade.worker.run_folder import Key, Plan, Run, Stage, Task
+from labrun import HOME, PACKAGES
+from labrun.record import Mode
+from labrun.solution.service import needs_service
+from labrun.version import lab_version
+
+__all__ = ["Processes", "collect"]
+
+SANDBOXED_FILES = ("__init__.py", "worker")  # the parts of labgrade that a sandbox shows
+UNLIMITED = 1 << 46  # bytes of address space, which threads reserve for stacks; `Processes.memory` limits their use
+MAX_SERVERS = 7  # in one trial
+
+
+class Processes:
+    """Starts the processes of one grading, whose results go to `out`. Raises GradingError without a sandbox."""
+
+    def __init__(self, grading: Grading, out: Path) -> None:
+        self.grading = grading
+        labs = [HOME / name for name in PACKAGES]
+        own = HOME / "labgrade"
+        tests = [*paths.lab_tests(), *map(Path, grading.tests)]
+        libraries = paths.additional_libraries()
+        readable = [*labs, *tests, *libraries, *(own / name for name in SANDBOXED_FILES)]
+        hidden = [HOME / "raft" / "raft.py", HOME / "kvraft" / "server.py", HOME / "kvraft" / "client.py"]
+        hidden.append(paths.HARNESS_TESTS)
+        hidden += [path for path in sorted(own.iterdir()) if path.name not in (*SANDBOXED_FILES, "__pycache__")]
+        for folder in labs:  # sandboxed processes cannot store bytecode, so each would compile the harness again
+            compileall.compile_dir(folder, quiet=2)
+        try:
+            self._no_sandbox = choose("none", readable=[], path=[HOME, *libraries])
+            kind, hidden = ("none", []) if grading.trusted else (grading.sandbox, hidden)
+            self._sandbox = choose(kind, readable=readable, hidden=hidden, path=[HOME, *libraries])
+            self._sandbox.check(out)
+        except SandboxError as e:
+            raise GradingError(str(e)) from None
+        self.line = self._sandbox.line  # names the sandbox in the output
+
+    def memory(self, stage: Stage) -> int:
+        """Return how many bytes a process and its descendants may use."""
+        g = self.grading
+        limit = g.memory * MEGABYTE * (MAX_SERVERS if g.isolated(stage) else 1) + OVERHEAD
+        return min(limit, g.memory_in_all * MEGABYTE) if g.memory_in_all else limit
+
+    def plan(
+        self, block: Block, run: Run, trials: list[Key], copy: str = "", servers: dict[str, Any] | None = None
+    ) -> None:
+        """Write the plan of a run into its folder. Raises OSError."""
+        g, stage, submission = self.grading, block.stage, block.graded.submission
+        isolated = g.isolated(stage)
+        mode: Mode = "virtual" if g.virtual(stage) else "isolated" if isolated else "real"
+        warns = g.paper == "warn" and stage != "hunt"
+        plan = Plan(stage, mode, g.seed, copy, lab_version(), submission.digest, trials, warns, isolated)
+        run.prepare(plan, Task(trials, submission.called, servers))
+
+    def start(
+        self, block: Block, copy: Path, run: Run, options: Sequence[str] = (), stdout: int = subprocess.PIPE
+    ) -> Process:
+        """Start a process for a block's remaining trials. `options` are for pytest. Raises OSError and SandboxError."""
+        g, stage, todo = self.grading, block.stage, block.left
+        solution = block.graded.submission.solution
+        folder, _, inside = solution.partition("/")
+        if inside:  # the submission is a folder: start in it, because it may open files there
+            copy, solution = copy / folder, inside
+        lab_3 = any(needs_service(test, map(Path, g.tests)) for test in {key.test for key in todo})
+        judge = g.isolated(stage)
+        virtual = g.virtual(stage)
+        seconds = int(g.limit_of(stage) * len(todo)) + 60
+        if virtual:
+            limits = Limits(memory=g.memory * MEGABYTE, seconds=seconds)
+        else:  # real threads: the judge's own, or all servers' threads if they share this process
+            limits = Limits(memory=UNLIMITED, seconds=10 * seconds, files=4096, processes=5000)
+        servers = None
+        if judge:
+            # Real threads reserve address space for their stacks.
+            address_space = g.memory * MEGABYTE * (1 if virtual else 4)
+            limits_of_server = Limits(memory=address_space, seconds=seconds, processes=512 * MAX_SERVERS)
+            servers = describe_servers(self._sandbox, limits_of_server)
+        self.plan(block, run, todo, str(copy), servers)
+        # With --trials=1, pytest would check the paper's rules even if the policy does not want it.
+        trials = max(2, *(key.trial + 1 for key in todo))
+        arguments = [
+            *pytest_arguments(g),
+            *("-p", "labgrade.worker.plugin", f"--grading={run.box}", f"--report={run.box / 'report'}"),
+            *([f"--{g.mode}"] if g.mode != "real" else []),
+            *(["--isolate"] if judge else []),
+            *(["--paper"] if g.paper != "off" else []),
+            f"--hunt={g.hunt}x" if stage == "hunt" else f"--trials={trials}",
+            *options,
+            *([f"--service={solution if g.trusted else _find_service(copy)}"] if lab_3 else []),
+            *([] if lab_3 and g.trusted else [f"--raft={solution}"]),
+            f"--timeout={0 if virtual else g.limit_of(stage)}",
+        ]
+        return (self._no_sandbox if judge else self._sandbox).start(
+            "pytest:main",
+            arguments,
+            copy=copy,
+            limits=limits,
+            writable=run.box,
+            stdout=stdout,
+            stderr=subprocess.STDOUT,
+        )
+
+
+def _find_service(copy: Path) -> Path:
+    """The folder with the key/value service of a submission. Raises Refused."""
+    for file in sorted(copy.rglob("server.py")):
+        if file.with_name("client.py").exists():
+            return file.parent.relative_to(copy)
+    raise Refused("there is no folder with a server.py and a client.py: hand in your service with your Raft")

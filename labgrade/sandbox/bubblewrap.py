@@ -1,0 +1,74 @@
+"""The parts of the sandbox `bwrap` that concern bubblewrap: its options, and remedies for its errors."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+from labgrade.sandbox.files import DEVICES, VisibleFiles
+from labgrade.sandbox.process import Job
+
+ORIGINAL = "/submission"  # where bubblewrap shows the submission's folder, of which each process makes a copy
+NAMESPACES = ("--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try")
+
+_ALLOW_NAMESPACES = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
+_NO_CAPABILITIES = (
+    "Ubuntu's AppArmor forbids it. To allow it until the next start of the machine: "
+    f"{_ALLOW_NAMESPACES}. To allow it for good, add an AppArmor profile for bwrap"
+)
+REMEDIES = {  # by a part of the error message
+    # Ubuntu 24.04 gives no capabilities in a user namespace. bubblewrap first misses them when it sets up the network.
+    "loopback: Failed RTM_NEWADDR": _NO_CAPABILITIES,
+    "setting up uid map: Permission denied": _NO_CAPABILITIES,
+    # From Ubuntu 25.04 on, bubblewrap has them, but the programs that it starts (labgrade.sandbox.confine) do not.
+    "unshare: Operation not permitted": (
+        "Ubuntu's AppArmor forbids it, and Landlock cannot take its place. To allow it until the next start of the "
+        f"machine: sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict && {_ALLOW_NAMESPACES}"
+    ),
+}
+
+
+def remedy_for(error: str) -> str:
+    """Return a sentence with the command that mends an error, or "" if none is known."""
+    return next((remedy for message, remedy in REMEDIES.items() if message in error), "")
+
+
+def can_limit_sizes() -> bool:
+    """Return whether bubblewrap can limit the size of a tmpfs, as it can since version 0.7."""
+    return "--size" in subprocess.run(["bwrap", "--help"], capture_output=True, text=True, check=False).stdout
+
+
+def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
+    """Return the options that build the file system of a process. `sized`: the result of `can_limit_sizes`."""
+
+    def tmpfs(path: str, size: int) -> list[str]:
+        return ["--perms", "1777", *(["--size", str(size)] if sized else []), "--tmpfs", path]
+
+    options = tmpfs("/tmp", job.limits.file_size)
+    for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (job.copy, job.writable))])):
+        options += ["--dir", path]  # bubblewrap itself would create it with rights for root only
+    for path in files.shown:
+        options += ["--ro-bind-try", path, path]
+    for path in DEVICES:
+        options += ["--dev-bind", path, path]
+    for path in files.hidden:
+        if os.path.exists(path) and any(path.startswith(f"{shown}/") for shown in files.shown):
+            empty = ["--tmpfs", path, "--remount-ro", path]
+            options += empty if os.path.isdir(path) else ["--ro-bind", "/dev/null", path]
+    if job.copy:
+        options += ["--ro-bind", str(job.copy), ORIGINAL, *tmpfs(str(job.copy), job.limits.folder_size)]
+    if job.writable:
+        options += ["--bind", str(job.writable), str(job.writable)]
+    return options
+
+
+def shown_below_tmp(files: VisibleFiles) -> list[str]:
+    """Return the outermost shown paths below /tmp. A process that mounts a /tmp of its own must keep them."""
+    below = [path for path in files.shown if path.startswith("/tmp/") and os.path.exists(path)]
+    return [path for path in below if _parents([path]).isdisjoint(below)]
+
+
+def _parents(paths: Iterable[str | Path]) -> set[str]:
+    return {str(parent) for path in paths for parent in Path(path).parents} - {"/", "/tmp"}

@@ -1,0 +1,79 @@
+"""The files that a sandbox shows: those of the system, of Python and of the lab, without solutions."""
+
+from __future__ import annotations
+
+import functools
+import glob
+import os
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from labgrade.sandbox.process import SandboxError
+
+SYSTEM = ("/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime")
+DEVICES = ("/dev/null", "/dev/zero", "/dev/urandom")
+PYTHON_TIMEOUT = 20.0  # s for another interpreter to name its folders
+
+
+class VisibleFiles:
+    """The absolute paths that a process sees (`shown`), and those inside them that it does not see (`hidden`).
+
+    Raises SandboxError if the interpreter `python` does not run.
+    """
+
+    def __init__(self, python: str, readable: Sequence[str], hidden: Sequence[str]) -> None:
+        self.shown = [*SYSTEM, *_folders_of_python(python), *readable]
+        self.hidden = [found for path in hidden for found in _with_bytecode(Path(path))]
+
+    def without_hidden(self) -> tuple[list[str], list[str]]:
+        """Return the largest shown files and folders without hidden files, and the folders with hidden files in them.
+
+        The result has no symbolic links: Landlock would grant a link's target, such as lib for lib64, as a whole.
+        """
+        visible, partly_hidden = [], []
+        hidden = [os.path.realpath(path) for path in self.hidden]
+        todo = [os.path.realpath(path) for path in self.shown]
+        while todo:
+            path = todo.pop()
+            if path in hidden:
+                continue
+            if any(other.startswith(f"{path.rstrip('/')}/") for other in hidden):
+                partly_hidden.append(path)
+                todo += [entry.path for entry in os.scandir(path) if not entry.is_symlink()]
+            else:
+                visible.append(path)
+        return visible, partly_hidden
+
+
+def check_reachable(*paths: Path | None) -> None:
+    """Raise SandboxError if other users cannot reach a path."""
+    for path in filter(None, paths):
+        for folder in path.absolute().parents:
+            if not folder.stat().st_mode & 0o001:
+                raise SandboxError(
+                    f"{folder} is closed to other users, so those of submissions cannot get to {path}: "
+                    f"chmod o+x {folder}, or keep it elsewhere"
+                )
+
+
+@functools.cache
+def _folders_of_python(executable: str) -> list[str]:
+    """Return the folders that an interpreter needs. Raises SandboxError."""
+    if executable == os.path.abspath(sys.executable):
+        return list(dict.fromkeys([sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix]))
+    show = "import sys; print(sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix, sep='\\n')"
+    try:
+        command = [executable, "-I", "-c", show]
+        found = subprocess.run(command, capture_output=True, text=True, timeout=PYTHON_TIMEOUT, check=True)
+    except (OSError, subprocess.SubprocessError) as e:
+        raise SandboxError(f"the interpreter {executable} does not run: {e}") from None
+    return list(dict.fromkeys(found.stdout.splitlines()))
+
+
+def _with_bytecode(path: Path) -> Iterator[str]:
+    """Yield a hidden path and its compiled files."""
+    yield str(path)
+    if path.suffix == ".py":
+        yield from map(str, path.parent.glob(f"__pycache__/{glob.escape(path.stem)}.*.pyc"))

@@ -1,0 +1,37 @@
+"""Let a judge start its server processes in the grader's sandbox.
+
+The grader describes the sandbox in the judge's task (labgrade.worker.run_folder). The judge itself has the grader's
+rights, because it executes no line of the submission.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from labgrade.sandbox.kinds import Sandbox
+from labgrade.sandbox.process import Job, Limits, SandboxError
+
+
+def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
+    """Return the value of Task.servers. The grader calls this."""
+    return {"sandbox": asdict(sandbox), "limits": asdict(limits)}
+
+
+def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:
+    """Start all later fork servers as Task.servers says. The judge calls this."""
+    from labrun.isolated.judge.launcher import Started  # not above: the grader needs neither
+    from labrun.isolated.judge.trial import start_fork_servers_with
+
+    sandbox, limits = Sandbox(**servers["sandbox"]), Limits(**servers["limits"])
+
+    def start(module: str, stdin: int) -> Started:
+        job = Job(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
+        try:
+            fork_server = sandbox.run(job, stdin=stdin, stderr=2)
+        except SandboxError as e:
+            raise OSError(str(e)) from e
+        return Started(fork_server.kill, sandbox.folder_of_copies(fork_server))
+
+    start_fork_servers_with(start)

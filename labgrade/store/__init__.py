@@ -1,0 +1,1 @@
+"""The grades folder: the submissions and results that it keeps between commands."""

@@ -1,0 +1,245 @@
+"""A grades folder: begin a grading in it, or go on with one.
+
+`grading.json` has the settings that must not change (Grading.fixed_settings), the tests and the policy.
+`NAME/submission.json` describes the submission with that name. When a grading goes on, each submission keeps its
+results, even if the command does not name it. If a submission, its packages or the course's own tests have changed, its
+results move to `NAME/earlier-K`, and it is graded again.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import random
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import FORMER_TIMEOUTS, Grading
+from labgrade.base.scratch import replace_file
+from labgrade.base.wording import shown_path
+from labgrade.sandbox.kinds import SandboxError
+from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
+from labgrade.store.trial_results import Graded
+from labgrade.submissions.export_names import parse_name
+from labgrade.submissions.safe_copy import Refused
+from labgrade.submissions.submission import Submission
+
+ROSTER, GROUPS = "roster.csv", "groups.csv"
+SCORES, MOODLE_CSV, CANVAS_CSV = "scores.csv", "moodle.csv", "canvas.csv"
+FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
+RESERVED = (
+    *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", "lock"),
+    *(ROSTER, GROUPS, SCORES, MOODLE_CSV, CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP),
+)
+"""The names of files and folders that no submission can have."""
+
+
+def own_file(out: Path, name: str) -> Path:
+    """The path of one of the grader's files. It yields to a submission that an earlier release has given its name."""
+    is_taken = any((out / name / file).exists() for file in ("submission.json", "results.json"))
+    return out / (f"labgrade-{name}" if is_taken else name)
+
+
+@contextlib.contextmanager
+def disk_errors(out: Path) -> Iterator[None]:
+    """Turn an error of the grader's own disk or sandbox, or a refused submission, into a GradingError."""
+    try:
+        yield
+    except BrokenPipeError:  # of the terminal, not of the disk
+        raise
+    except OSError as e:
+        raise GradingError(
+            f"{e.filename or out}: {e.strerror or e}. Nothing is lost: mend that, and the same command goes on"
+        ) from e
+    except (SandboxError, Refused) as e:
+        raise GradingError(str(e)) from e
+
+
+def read_settings(out: Path) -> dict[str, Any]:
+    """Read `grading.json`. Raises GradingError if `out` has no grading."""
+    file = out / "grading.json"
+    try:
+        return dict(json.loads(file.read_text()))
+    except OSError as e:
+        raise GradingError(f"{file}: {e.strerror}: is there a grading in {out}?") from None
+    except (ValueError, TypeError):
+        raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+
+
+def is_of_first_release(out: Path) -> bool:
+    """Whether the first release has written the folder: it judged in another way, and stored only the grades."""
+    return "settings" in read_settings(out)
+
+
+def seed_of(out: Path) -> int:
+    """The seed of the grading that has been started in `out`, or else a new one."""
+    with contextlib.suppress(GradingError, KeyError):
+        known = read_settings(out)
+        return int(known.get("settings", known)["seed"])  # the first release had a table of settings
+    return random.SystemRandom().randrange(1, 2**31)
+
+
+def read_grading(out: Path) -> tuple[Grading, list[str]]:
+    """The policy and the names of the tests of a grading. Raises GradingError."""
+    known = read_settings(out)
+    try:
+        return msgspec.convert(known["policy"], Grading), list(known["tests"])
+    except (KeyError, TypeError, msgspec.ValidationError):
+        raise GradingError(f"{out} has a grading of another release: start the grading again") from None
+
+
+def read_submissions(out: Path) -> dict[str, Submission]:
+    """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
+    return {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
+
+
+def read_earlier_attempts(out: Path, name: str) -> list[Submission]:
+    """The submissions that have been graded under a name before the current one."""
+    return list(_read_descriptions(out, (out / name).glob("earlier-*/submission.json")))
+
+
+def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[Submission]:
+    for file in sorted(files):
+        with contextlib.suppress(OSError, msgspec.MsgspecError, TypeError, KeyError, AttributeError, ValueError):
+            yield _from_fields(out, msgspec.json.decode(file.read_bytes()))
+
+
+def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
+    paths = [fields.pop("path"), *fields.pop("files", ())]
+    paths.append(fields.pop("from_out", paths[0]))
+    path, *files, from_out = (Path(os.fsdecode(p)) for p in msgspec.convert(paths, list[bytes], strict=False))
+    moved = Path(os.path.abspath(out / from_out))
+    if moved.exists():  # the course's folder may have been moved or copied as a whole
+        path, files = moved, [moved.with_name(file.name) if file.parent == path.parent else file for file in files]
+    fields = {name: tuple(value) if isinstance(value, list) else value for name, value in fields.items()}
+    # Earlier releases did not store whether a person has decided it
+    fields.setdefault("decided", fields["late"] != parse_name(path.name).late)
+    return Submission(path, files=tuple(files), **fields)
+
+
+def store_submission(out: Path, submission: Submission) -> None:
+    """Write `NAME/submission.json`. Paths are stored in base64, because their bytes may be no UTF-8."""
+    stored = msgspec.to_builtins(submission, enc_hook=os.fsencode)
+    stored["from_out"] = os.fsencode(os.path.relpath(submission.path, out))
+    replace_file(out / submission.name / "submission.json", msgspec.json.encode(stored))
+
+
+def former_confirm(settings: dict[str, Any]) -> int:
+    """The isolated trials of each test that the release wanted which began a grading (labgrade.store.trial_counts)."""
+    return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
+
+
+def read_results(out: Path, submission: Submission, confirm: int) -> Graded:
+    """Count the trials that `out` has of a submission. `confirm` is the result of `former_confirm`."""
+    graded = Graded(submission, out / submission.name, former_confirm=confirm, trouble=submission.reason)
+    graded.read_runs()
+    return graded
+
+
+class GradesFolder:
+    """The folder `out` while a grading runs in it. With `anew`, the results of the graded submissions are set aside."""
+
+    def __init__(self, out: Path, anew: bool = False) -> None:
+        self.out = out
+        self._anew = anew
+        self.news: list[str] = []  # changes that a person should know about
+        self._held = contextlib.ExitStack()
+
+    def begin(
+        self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str]
+    ) -> tuple[list[Graded], list[Graded]]:
+        """Begin a grading, or go on with one. Returns its submissions, and the others that have results here.
+
+        Raises GradingError if the folder is in use, or has the results of another grading.
+        """
+        file = self.out / "grading.json"
+        if not file.exists() and self.out.exists() and {path.name for path in self.out.iterdir()} - {"lock"}:
+            raise GradingError(f"{self.out} is not empty, and has no grading to go on with: give another --out")
+        self.out.mkdir(parents=True, exist_ok=True)
+        self.hold()
+        before = self._check(grading) if file.exists() else {}
+        confirm = former_confirm(before)
+        requested = {"tests": list(tests), "policy": asdict(grading), "former_confirm": confirm}
+        replace_file(file, json.dumps(grading.fixed_settings() | requested, indent=1).encode())
+        not_graded_now = read_submissions(self.out)
+        own_tests = describe_own_tests(grading.tests)
+        submissions = [replace(s, own_tests=own_tests) for s in submissions]
+        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), confirm) for s in submissions]
+        others = [read_results(self.out, s, confirm) for s in not_graded_now.values() if not s.removed]
+        for other in others:
+            other.outdated = why_outdated(other) or changed_own_tests(other.submission.own_tests, own_tests)
+        return graded, others
+
+    def close(self) -> None:
+        """Let another grading begin here."""
+        self._held.close()
+
+    def hold(self) -> None:
+        """Lock the folder. The lock ends with this process, however it ends."""
+        lock = self._held.enter_context((self.out / "lock").open("a"))
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise GradingError(f"another grading runs in {self.out}: wait for its end, or give another --out") from None
+
+    def _check(self, grading: Grading) -> dict[str, Any]:
+        """Read `grading.json`, or move the first release's files aside. Raises GradingError for another grading."""
+        known = read_settings(self.out)
+        if is_of_first_release(self.out):
+            names = ("grading.json", "grades.csv", "grades.json", *known.get("submissions", ()))
+            aside = _move_aside(self.out, [self.out / name for name in names if (self.out / name).exists()])
+            self.news.append(f"the results of an older release are in {aside}; all submissions are graded again")
+            return {}
+        if not grading.timeout and known.get("limit") == FORMER_TIMEOUTS.get(grading.mode):
+            known["limit"] = grading.limit
+        for name, value in grading.fixed_settings().items():
+            if known.get(name) != value:
+                raise GradingError(
+                    f"{self.out} has the results of another grading ({name} was {known.get(name)!r}, not {value!r}): "
+                    "give another --out, or remove it"
+                )
+        return known
+
+    def _begin_one(self, submission: Submission, before: Submission | None, confirm: int) -> Graded:
+        name, folder = submission.name, self.out / submission.name
+        folder.mkdir(exist_ok=True)
+        graded = read_results(self.out, submission, confirm)
+        results = [path for path in folder.iterdir() if not path.name.startswith("earlier-")]
+        if results and (why := self._why_again(graded, before)):
+            self.news.append(f"{why}; its earlier results are in {shown_path(_move_aside(folder, results))}")
+            graded = read_results(self.out, submission, confirm)
+        if before and before.late != submission.late:
+            now = "late" if submission.late else "in time"
+            self.news.append(f"{name} counts as {now} from now on (--late and --on-time change it)")
+        store_submission(self.out, submission)
+        if submission.log:
+            graded.log_trouble(submission.log)
+        return graded
+
+    def _why_again(self, graded: Graded, before: Submission | None) -> str:
+        """Why the results that the folder has of a submission do not count; "" if they do."""
+        s = graded.submission
+        if before is None or not s.has_same_files(before):
+            where = f" (now {shown_path(s.path)})" if before and before.path != s.path else ""
+            kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if s.decided else ""
+            return f"{s.name} has changed{where}{kept}"
+        change = changed_packages(graded, before.packages, s.packages)
+        if change := change or changed_own_tests(before.own_tests, s.own_tests):
+            return f"{s.name} is graded again, because {change}"
+        return f"{s.name} is graded again" if self._anew else ""
+
+
+def _move_aside(folder: Path, paths: Iterable[Path]) -> Path:
+    """Move earlier results to a new folder in `folder`, and return the new folder."""
+    aside = folder / f"earlier-{1 + len(list(folder.glob('earlier-*')))}"
+    aside.mkdir()
+    for path in paths:
+        path.rename(aside / path.name)
+    return aside

@@ -1,0 +1,139 @@
+"""Read the submissions of a class from the paths on a command line."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.base.errors import GradingError
+from labgrade.base.wording import listed, shown
+from labgrade.store.grades_folder import RESERVED, disk_errors, read_submissions
+from labgrade.store.resubmissions import continued, is_older_attempt, with_known_names
+from labgrade.students.lateness import is_late
+from labgrade.students.matching import Matches, find, match
+from labgrade.students.roster import Roster
+from labgrade.submissions.archives import kind_by_name, names_in_zip
+from labgrade.submissions.export_names import parse_name, without_suffix
+from labgrade.submissions.safe_copy import is_ignored
+from labgrade.submissions.submission import Submission, look
+
+
+class NamedInOptions(NamedTuple):
+    """The submissions that options name, as labgrade.students.find allows."""
+
+    only: Sequence[str] = ()
+    late: Sequence[str] = ()
+    on_time: Sequence[str] = ()
+
+
+def read_class(
+    paths: Sequence[str], out: Path, roster: Roster | None = None, others: Sequence[Path] = ()
+) -> tuple[list[Submission], list[str]]:
+    """Examine the submissions that a command line names. Those that `out` knows keep their names and decisions.
+
+    `others` are files of the course that may lie among the submissions. Returns the submissions to grade, and notes.
+    Raises GradingError.
+    """
+    if missing := [path for path in paths if not os.path.lexists(path)]:
+        raise GradingError(f"there is no file or folder {listed(missing)}: check the paths. Nothing was graded")
+    selected, notes = _select_submissions(paths, [*others, out])
+    if not selected:
+        raise GradingError(f"there is no submission to grade: {notes[0]}")
+    earlier = read_submissions(out)
+    with disk_errors(out):
+        found = look(selected, reserved=(*RESERVED, *earlier))
+        first = found[0]
+        if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
+            doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"
+            found = [replace(first, doubts=(*first.doubts, doubt))]
+        found = [continued(s, earlier.get(s.name)) for s in with_known_names(found, earlier, roster)]
+    if older := [s.name for s in found if s.name in earlier and is_older_attempt(s, earlier[s.name], out)]:
+        notes.append(f"left out, because a later attempt has been graded: {listed(older)} (see `regrade --file`)")
+    if removed := [s.name for s in found if s.removed]:
+        notes.append(f"left out, because of `remove`: {listed(removed)}")
+    found = [s for s in found if s.name not in (*older, *removed)]
+    matches = match(_with_stored(found, earlier), roster)
+    notes += [f"{new} replaces {old}, which is older or whose file is gone" for old, new in matches.replaced.items()]
+    return [with_facts(s, matches) for s in found if s.name not in matches.replaced], notes
+
+
+def apply_options(
+    found: Sequence[Submission], out: Path, roster: Roster | None, options: NamedInOptions
+) -> list[Submission]:
+    """Select the submissions of `--only`, and mark those of `--late` and `--on-time`. Raises GradingError."""
+    matches = match(_with_stored(found, read_submissions(out)), roster)
+    only, late, on_time = ([find(text, found, matches) for text in texts] for texts in options)
+    if both := set(late) & set(on_time):
+        raise GradingError(f"--late {min(both)} and --on-time {min(both)} contradict each other")
+    selected = [s for s in found if not only or s.name in only]
+    for option, asked, among in (("--only", only, found), ("--late", late, selected), ("--on-time", on_time, selected)):
+        if unknown := set(asked) - {s.name for s in among}:
+            raise GradingError(f"{option} {min(unknown)}: the submissions are {', '.join(s.name for s in among)}")
+    return [replace(s, late=s.name in late, decided=True) if s.name in (*late, *on_time) else s for s in selected]
+
+
+def with_facts(s: Submission, matches: Matches) -> Submission:
+    """Add whether a submission is late. One that did not come from a platform also gets its students' names and IDs."""
+    students = matches.students.get(s.name, ())
+    s = replace(s, late=is_late(s, students), replaced_by=matches.replaced.get(s.name, s.replaced_by))
+    if s.platform:
+        return s
+    return replace(s, student=matches.names(s.name), id=", ".join(id for x in students for id in x.ids[:1]))
+
+
+def _with_stored(found: Sequence[Submission], stored: Mapping[str, Submission]) -> list[Submission]:
+    """All submissions of the class: those that were found now, and the others in the grades folder."""
+    return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.removed]
+
+
+def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tuple[list[Path], list[str]]:
+    """The paths that are submissions, and notes about those that are not. Raises GradingError.
+
+    `others` are files and folders of the course, such as the policy, that may lie among the submissions.
+    """
+    found: list[Path] = []
+    left_out: list[Path] = []
+    exports: list[tuple[Path, set[object], str]] = []
+    not_submissions = {path.resolve() for path in others}
+    for path in (Path(os.path.abspath(path)) for path in paths):
+        if is_ignored(path.name) or path.resolve() in not_submissions or (path / "grading.json").is_file():
+            left_out.append(path)
+        elif parse_name(path.name).who is None and (export := _students_in(path)):
+            exports.append((path, *export))
+        else:
+            found.append(path)
+    students = {parse_name(path.name).who for path in found}
+    for path, inside, below in exports:
+        if not inside <= students:  # otherwise it lies beside its unpacked files
+            folder, what_to_do = path, "name the files in it,"
+            if not path.is_dir():
+                folder, what_to_do = Path(without_suffix(path.name)), f"unpack it, and {what_to_do} such as"
+            what = f"{shown(str(path))} holds the submissions of {len(inside)} students"
+            raise GradingError(f"{what}: {what_to_do} {_files_in(folder / below)}")
+        left_out.append(path)
+    names = listed([path.name for path in left_out])
+    return found, [f"left out, because they are no submissions: {names}"] if left_out else []
+
+
+def _students_in(path: Path) -> tuple[set[object], str] | None:
+    """The students of an export, and the folder in it that holds their files; None if `path` is no export."""
+    names: list[str] = []
+    if path.is_dir():
+        names = [str(file.relative_to(path)) for pattern in ("*", "*/*") for file in path.glob(pattern)]
+    elif kind_by_name(path.name) == "zip":
+        names = names_in_zip(path)
+    for depth in (0, 1):
+        parts = [parts for name in names if len(parts := name.split("/")) > depth and parse_name(parts[depth]).who]
+        students: set[object] = {parse_name(p[depth]).who for p in parts}
+        if len(students) > 1:
+            return students, "" if depth == 0 else parts[0][0]
+    return None
+
+
+def _files_in(folder: Path) -> str:
+    """The arguments for a shell that name each file in a folder."""
+    return f"{shown(shlex.quote(str(folder)))}/*"

@@ -1,0 +1,70 @@
+"""Notice that the results of a submission are outdated, because its files, packages or tests have changed."""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import hashlib
+from collections.abc import Iterable
+from pathlib import Path
+
+from labgrade.base.scratch import scratch_folder
+from labgrade.base.wording import listed
+from labgrade.store.trial_results import Graded
+from labgrade.submissions.export_names import parse_name
+from labgrade.submissions.installed_packages import packages_of
+from labgrade.submissions.last_attempt import last_attempt
+from labgrade.submissions.safe_copy import Copy, Refused
+from labgrade.submissions.submission_copy import copy_submission
+
+CHANGED = "its files have changed"
+
+
+def why_outdated(graded: Graded) -> str:
+    """Compare a stored submission with the disk. Return what has changed; "" if nothing has, or its files are gone."""
+    s = graded.submission
+    files = s.files_on_disk()
+    if s.reason or not files:
+        return ""
+    if parse_name(files[-1].name).late != parse_name(s.path.name).late:
+        return CHANGED
+    with scratch_folder() as scratch:
+        copy = Copy(scratch)
+        try:
+            copy_submission(last_attempt(files, s.rejected).files, copy)
+        except Refused:
+            return CHANGED
+        if copy.digest() != s.digest and [digest.hex() for digest in copy.files.values()] != [s.only_file]:
+            return CHANGED
+        return changed_packages(graded, s.packages, packages_of(scratch))
+
+
+def describe_own_tests(files: Iterable[str]) -> tuple[str, ...]:
+    """The name and a digest of each file with tests of the course's own. Comments and layout do not count."""
+    found = []
+    for file in map(Path, files):
+        with contextlib.suppress(OSError, SyntaxError):
+            code = ast.unparse(ast.parse(file.read_bytes()))
+            found.append(f"{file.name} {hashlib.sha256(code.encode()).hexdigest()}")
+    return tuple(found)
+
+
+def changed_own_tests(before: Iterable[str], now: Iterable[str]) -> str:
+    """Name the files of `describe_own_tests` that have changed; "" if none has. A new file only adds trials."""
+    old, new = (dict(file.rsplit(" ", 1) for file in files) for files in (before, now))
+    changed = [name for name, digest in new.items() if old.get(name, digest) != digest]
+    return f"{listed(changed)} has changed" if changed else ""
+
+
+def changed_packages(graded: Graded, before: tuple[str, ...] | None, now: tuple[str, ...] | None) -> str:
+    """Describe how the packages of a submission have changed since its trials ran; "" if they have not.
+
+    Earlier releases did not store the packages. Their results stay, unless the solution could not be imported.
+    """
+    if before is None:
+        failed_to_import = now and any(record.cause == "import" for record in graded.records()["trials"].values())
+        before = () if failed_to_import else now
+    installed, gone = (sorted(set(a or ()) - set(b or ())) for a, b in ((now, before), (before, now)))
+    if installed:
+        return f"{listed(installed)} has been installed"
+    return f"{listed(gone)} has been uninstalled" if gone else ""

@@ -1,0 +1,135 @@
+"""Recognise a submission that a grades folder already knows: unchanged, moved, or handed in again."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labgrade.base.wording import shown
+from labgrade.store.grades_folder import read_earlier_attempts
+from labgrade.students.matching import match
+from labgrade.students.roster import Roster
+from labgrade.submissions.export_names import group_files, names_a_person, parse_name
+from labgrade.submissions.last_attempt import MAX_SECONDS_APART, last_attempt, time_of
+from labgrade.submissions.submission import Submission, examine
+
+
+def with_known_names(
+    found: Sequence[Submission], earlier: Mapping[str, Submission], roster: Roster | None
+) -> list[Submission]:
+    """Give submissions the names under which they have results. Each test is tried for all before the next one."""
+    names: dict[str, str] = {}  # known names, by the names in `found`
+    twins = _twin_folders(found, earlier.values())
+    now, before = match(found, roster), match([s for s in earlier.values() if not s.removed], roster)
+
+    def is_same(s: Submission, known: Submission) -> bool:
+        return s.who == known.who or s.path == known.path
+
+    def is_renamed(s: Submission, known: Submission) -> bool:
+        """A student's name may change, and it appears when an anonymous grading ends."""
+        return s.id != "" != s.platform and (s.platform, s.id) == (known.platform, known.id)
+
+    def is_moved(s: Submission, known: Submission) -> bool:
+        if s.platform or known.platform or _file_of(s) != _file_of(known):
+            return False
+        return not known.path.exists() or known.path.samefile(s.path) or (_folder_of(s), _folder_of(known)) in twins
+
+    def is_of_same_student(s: Submission, known: Submission) -> bool:
+        """The class list tells that files with other names are the same student's."""
+        people = {student.who for student in now.students.get(s.name, ())} & now.have_own & before.have_own
+        return any(known.name in before.submissions[who] for who in people)
+
+    for fits in (is_same, is_renamed, is_moved, is_of_same_student):
+        for s in (s for s in found if s.name not in names):
+            free = [known for known in earlier.values() if fits(s, known) and known.name not in names.values()]
+            if free:
+                names[s.name] = min(free, key=lambda known: known.digest != s.digest).name
+    return [replace(s, name=names.get(s.name, s.name)) for s in found]
+
+
+def continued(s: Submission, before: Submission | None) -> Submission:
+    """Carry the decisions about a stored submission over to the files that were found for it now."""
+    if before is None:
+        return s
+    if before.rejected:
+        s = examine(s.name, list(s.files or (s.path,)), before.rejected)
+    return replace(_with_decisions_of(before, s), removed=before.removed and s.has_same_files(before))
+
+
+def examine_again(stored: Submission, file: str | None = None) -> Submission:
+    """Examine the files of a stored submission as they are now. Raises GradingError.
+
+    `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
+    """
+    files = stored.files_on_disk()
+    if file and not (files and last_attempt(files).rivals_of(file)):
+        files = _replacing_files(stored, Path(os.path.abspath(file)))
+    if not files:
+        raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
+    rejected = set(stored.rejected)
+    if chosen := file and last_attempt(files).rivals_of(file):
+        rejected = (rejected | chosen[1]) - {chosen[0]}
+    s = _with_decisions_of(stored, examine(stored.name, files, tuple(sorted(rejected))))
+    if s.platform or (s.path == stored.path and not stored.platform):
+        return s
+    # The file's name does not tell whose it is, or that Canvas has marked the submission as late
+    assigned = stored.assigned or ("" if stored.platform else (stored.id or stored.student).partition(", ")[0])
+    decided = stored.decided or parse_name(stored.path.name).late
+    return replace(
+        s, platform=stored.platform, student=stored.student, id=stored.id, assigned=assigned, decided=decided
+    )
+
+
+def _replacing_files(stored: Submission, file: Path) -> list[Path]:
+    if not file.exists():
+        raise GradingError(f"--file {shown(file.name)}: there is no such file, and {stored.name} has no such Raft")
+    name, files = group_files([file])[0]
+    if name.platform and stored.platform and name.id != stored.id:
+        raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")
+    attempt = last_attempt(files)
+    if file.is_file() and attempt.rafts and file not in attempt.rafts and not attempt.rivals_of(str(file)):
+        raise GradingError(
+            f"--file {shown(file.name)} has no Raft of the student's own: to grade it all the same, copy it to another "
+            "folder, and name the copy"
+        )
+    return files
+
+
+def _with_decisions_of(before: Submission, s: Submission) -> Submission:
+    """Carry over whose a submission is, and what is known of its lateness."""
+    kept = {name: getattr(before, name) for name in ("late", "decided", "is_newer_than_list", "assigned")}
+    return replace(s, **kept)
+
+
+def is_older_attempt(s: Submission, stored: Submission, out: Path) -> bool:
+    """Whether a command names an older attempt than the one that has been graded, whose files are still there."""
+    if stored.removed or s.has_same_files(stored) or not stored.path.exists() or stored.path in (s.path, *s.files):
+        return False
+    if any(s.path == old.path and s.has_same_files(old) for old in read_earlier_attempts(out, s.name)):
+        return True
+    if s.platform == stored.platform == "moodle":
+        return time_of([stored.path]) - time_of([s.path]) > MAX_SECONDS_APART
+    return 0 < s.upload < stored.upload
+
+
+def _twin_folders(found: Sequence[Submission], earlier: Collection[Submission]) -> set[tuple[Path, Path]]:
+    """Pairs of a folder that is graded now and one that was graded before, of which it is a copy or a later download.
+
+    Both have a student's file with the same name and content.
+    """
+    folders = {(_file_of(known), known.digest): _folder_of(known) for known in earlier if known.digest}
+    return {(_folder_of(s), folders[key]) for s in found if (key := (_file_of(s), s.digest)) in folders}
+
+
+def _file_of(submission: Submission) -> Path:
+    """The file's name. If many students may use this name, as with raft.py, the folder's name comes before it."""
+    return submission.path.relative_to(_folder_of(submission))
+
+
+def _folder_of(submission: Submission) -> Path:
+    """The folder with the submissions of the class."""
+    path = submission.path
+    return path.parent if names_a_person(path.stem) else path.parent.parent

@@ -1,0 +1,1 @@
+"""The class list, and the student to whom a submission belongs."""

@@ -1,0 +1,172 @@
+"""Find the students of a class list to whom a file's name points.
+
+A name can have several clues: a student's name, ID or e-mail address, a group's name, or a platform's number. All clues
+must point to the same student or team. Otherwise the file belongs to nobody until a person decides.
+
+A file from Moodle or Canvas has a name and a number. Any other file name (for `raft.py`, the name of its folder) is
+compared with the students in three steps, until one of them finds somebody. So is the name in an exported file's name
+if the class list is not from the same platform.
+
+1. The file name is a student's ID, e-mail address or name, or the name of a group.
+2. It contains IDs, e-mail addresses or names among other words.
+3. It consists of words of a student's name. If some are missing, this is a guess, which the user is asked to check.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from labgrade.students.roster import Roster, Student
+from labgrade.students.roster_columns import KINDS, letters, words
+from labgrade.submissions.export_names import GENERAL, names_a_person, without_suffix
+from labgrade.submissions.submission import Submission
+
+MIN_LENGTH = 4  # characters of an ID or name in step 2; a shorter ID may be the number of something else
+MIN_WORD = 3  # characters of a single word that counts as a part of a name
+
+
+class Clue(NamedTuple):
+    """A part of a file's name, and the students who fit it."""
+
+    text: str
+    students: Sequence[Student]
+    is_group: bool = False  # whether the students are the members of the group with this name
+    is_guess: bool = False  # whether the text is only a part of their names
+
+
+class Lookup:
+    """The students of a class list, by the texts that can stand for them."""
+
+    def __init__(self, roster: Roster) -> None:
+        self._roster = roster
+        self._by_words: dict[tuple[str, ...], list[Student]] = defaultdict(list)
+        self._by_letters: dict[str, list[Student]] = defaultdict(list)
+        self._by_group: dict[str, list[Student]] = defaultdict(list)
+        for student in roster.students:
+            for name in student.names_in_files:
+                self._by_words[name].append(student)
+            for joined in set(map("".join, student.names_in_files)):
+                self._by_letters[joined].append(student)
+            if student.group:
+                self._by_group[_group_key(student.group)].append(student)
+
+    def called(self, text: str) -> list[Student]:
+        """The students who have this ID, e-mail address or name."""
+        return _with_same_accents(self._by_letters.get(letters(text), []), text)
+
+    def clues(self, s: Submission) -> list[Clue]:
+        """The clues in the name of a submission's file. A clue without students contradicts the others."""
+        if s.assigned:
+            return [Clue(s.assigned, self.called(s.assigned))]
+        if s.platform:
+            return self._moodle_clues(s) if s.platform == "moodle" else self._canvas_clues(s)
+        stem = without_suffix(s.path.name)
+        # A folder such as "ada.bos" has no suffix, so its whole name comes first
+        return self._whole(s.path.name) or self._in_text(stem if names_a_person(stem) else s.path.parent.name)
+
+    def _moodle_clues(self, s: Submission) -> list[Clue]:
+        """Moodle's number may be a group's, so it counts only together with the name beside it."""
+        if group := self._exported_group(s):
+            return group
+        numbered = [x for x in self._roster.students if s.id and re.sub(r"\D", "", x.participant) == s.id]
+        if fitting := [student for student in numbered if _is_named_by_moodle(student, s)]:
+            return [Clue(s.id, fitting)]
+        if self._roster.platform != "moodle":
+            return self._in_text(s.student)
+        named = self.called(s.student)
+        return [Clue(s.student, named), Clue(s.id, numbered)] if named else []
+
+    def _canvas_clues(self, s: Submission) -> list[Clue]:
+        """A list from Canvas has Canvas's numbers. An ID in another list may be equal to one of them by chance."""
+        students = self._roster.students
+        is_from_canvas = any(student.canvas_id for student in students)
+        number = Clue(s.id, [x for x in students if (s.id == x.canvas_id if is_from_canvas else s.id in x.ids)])
+        group = self._exported_group(s)
+        if is_from_canvas:
+            named = group or self._whole(s.student)
+            return [*named, number] if named or number.students else []
+        named = group or self._in_text(s.student)
+        if not number.students:
+            return named
+        if not named and not any(_shares_a_word(student, s.student) for student in number.students):
+            named = [Clue(s.student, [])]
+        return [*named, number]
+
+    def _exported_group(self, s: Submission) -> list[Clue]:
+        """Canvas writes "team1" for "Team 1"."""
+        members = [x for x in self._by_group.get(_group_key(s.student), ()) if letters(x.group) == letters(s.student)]
+        return [Clue(s.student, members, is_group=True)] if members else []
+
+    def _in_text(self, text: str) -> list[Clue]:
+        return self._whole(text) or self._among_other_words(text) or self._part_of_name(text)
+
+    def _whole(self, text: str) -> list[Clue]:
+        found = [*self.called(text), *self._by_group.get(_group_key(text), ())]
+        return [Clue(text, found)] if found else []
+
+    def _among_other_words(self, text: str) -> list[Clue]:
+        all_words = words(text)
+        ends = range(len(all_words) + 1)
+        spans = [range(first, end) for first in ends for end in ends if first < end]
+        known = {span: part for span in spans if (part := all_words[span.start : span.stop]) in self._by_words}
+        known = {span: part for span, part in known.items() if len(" ".join(part)) >= MIN_LENGTH}
+        longest = [part for span, part in known.items() if not any(set(span) < set(other) for other in known)]
+        clues = [Clue(" ".join(part), _with_same_accents(self._by_words[part], text)) for part in longest]
+        if any(set(words(x.name)) <= set(all_words) for clue in clues for x in clue.students if x.name):
+            return clues
+        # Beside an ID or an address, a first or last name is a clue, too
+        rest = [word for word in all_words if len(word) >= MIN_WORD and not any(word in part for part in longest)]
+        return [*clues, *(clue._replace(is_guess=False) for word in rest if clues for clue in self._part_of_name(word))]
+
+    def _part_of_name(self, text: str) -> list[Clue]:
+        part = set(words(text)) - GENERAL
+        found = [student for student in self._roster.students if part and part <= set(words(student.name))]
+        is_guess = any(part != set(words(student.name)) for student in found)
+        return [Clue(text, _with_same_accents(found, text), is_guess=is_guess)] if found else []
+
+
+def fitting_all(clues: Sequence[Clue]) -> list[Student]:
+    """The students who fit every clue. A student may have several rows."""
+    people = [{student.who for student in clue.students} for clue in clues]
+    return [student for student in each_once(clues) if all(student.who in fitting for fitting in people)]
+
+
+def each_once(clues: Iterable[Clue]) -> list[Student]:
+    """The students who fit any clue, in the order of the class list."""
+    return sorted({student for clue in clues for student in clue.students}, key=lambda student: student.row)
+
+
+def _with_same_accents(students: list[Student], text: str) -> list[Student]:
+    """Among students whose names differ only in accents, those whose name is in the text exactly; or else all."""
+    if len({frozenset(words(student.name)) for student in students}) > 1:
+        return students
+    written = unicodedata.normalize("NFC", text).lower()
+    names = {
+        student: re.findall(r"[^\W_]+", unicodedata.normalize("NFC", student.name).lower()) for student in students
+    }
+    return [student for student, name in names.items() if all(word in written for word in name)] or students
+
+
+def _is_named_by_moodle(student: Student, s: Submission) -> bool:
+    """Whether the name in a file from Moodle is this student's.
+
+    In an anonymous assignment, it is "Participant". In group assignments of earlier versions of Moodle, the group's
+    name comes before it.
+    """
+    named = replace(student, ids=(student.participant,), email="")  # "b@x.example" would be in "Team Bos"
+    return not student.name or any("".join(name) in letters(f"{s.student} {s.id}") for name in named.names_in_files)
+
+
+def _shares_a_word(student: Student, name: str) -> bool:
+    """Whether a name without spaces may be another spelling of the student's. A student without a name fits any."""
+    return not student.name or any(len(word) >= MIN_WORD and word in letters(name) for word in words(student.name))
+
+
+def _group_key(group: str) -> str:
+    """The same text for "Group 7", "team7" and "7"."""
+    return re.sub(r"^\D+(?=\d)", lambda found: "" if KINDS.get(found[0]) == "group" else found[0], letters(group))

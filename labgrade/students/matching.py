@@ -1,0 +1,171 @@
+"""Match submissions with the students of a class list, and find a submission by a name that the user typed.
+
+labgrade.students.lookup reads the clues in a file's name. This module decides who gets the score: a student, or a team,
+whose members share a submission unless they have their own.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from labgrade.base.errors import GradingError
+from labgrade.base.wording import listed
+from labgrade.students.lookup import Clue, Lookup, each_once, fitting_all
+from labgrade.students.roster import Roster, Student
+from labgrade.students.roster_columns import letters
+from labgrade.submissions.submission import Submission
+
+MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
+
+
+@dataclass
+class Matches:
+    """Which students belong to which submissions."""
+
+    students: dict[str, list[Student]] = field(default_factory=dict)  # by the submission's name
+    submissions: dict[object, list[str]] = field(default_factory=lambda: defaultdict(list))  # names, by Student.who
+    have_own: set[object] = field(default_factory=set)  # Student.who, except of members who only share a submission
+    in_doubt: set[object] = field(default_factory=set)  # Student.who, of those to whom an unmatched file may belong
+    owners: dict[str, object] = field(default_factory=dict)  # the student or the team, by the submission's name
+    named_after_group: set[str] = field(default_factory=set)  # submissions that a platform has named so
+    replaced: dict[str, str] = field(default_factory=dict)  # submissions that do not count, each with the newer one
+    questions: list[str] = field(default_factory=list)  # for a person to decide or check
+
+    def names(self, submission: str) -> str:
+        """The names of a submission's students, as the class list has them."""
+        return ", ".join(student.label for student in self.students.get(submission, ()))
+
+
+def match(submissions: Collection[Submission], roster: Roster | None) -> Matches:
+    """Find the students of each submission."""
+    matches = Matches()
+    if roster is None:
+        return matches
+    sizes = Counter(student.group for student in roster.students)
+    teams = {group for group, size in sizes.items() if group and size <= MAX_TEAM}
+    lookup = Lookup(roster)
+    clues = {s.name: lookup.clues(s) for s in submissions}
+    for s in submissions:
+        _decide(matches, s, clues[s.name], teams)
+    if unknown := [name for name, found in clues.items() if not found]:
+        answer = "pass a newer class list to `return`, or `assign` or `remove` each"
+        matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: {answer}")
+    if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues[name])]:
+        whose = listed([f"{name} ({matches.students[name][0].label})" for name in guessed])
+        matches.questions.append(f"check these students, whose files have only a part of the name: {whose}")
+    by_owner: dict[object, list[Submission]] = defaultdict(list)
+    for s in submissions:
+        if s.name in matches.owners:
+            by_owner[matches.owners[s.name]].append(s)
+    for rivals in by_owner.values():
+        _keep_newest(matches, rivals)
+    _share_in_teams(matches, roster, teams)
+    return matches
+
+
+def _decide(matches: Matches, s: Submission, clues: Sequence[Clue], teams: Collection[str]) -> None:
+    """Give a submission to the student or team to whom all its clues point, or ask."""
+    fitting, mentioned = fitting_all(clues), each_once(clues)
+    group = next((clue.students for clue in clues if clue.is_group), ())
+    found = list(group) if group and fitting else fitting or mentioned  # partners may write both names
+    owners = {student.group if group or student.group in teams else student.who for student in found}
+    if len(owners) == 1 and all(clue.students for clue in clues):
+        matches.students[s.name], matches.owners[s.name] = found, owners.pop()
+        if group:
+            matches.named_after_group.add(s.name)
+    elif clues:
+        matches.in_doubt |= {student.who for student in found}
+        told = f"it may belong to {_with_rows(fitting)}"
+        if not fitting:
+            told = ", but ".join(f"{clue.text!r} fits {_with_rows(clue.students) or 'nobody'}" for clue in clues)
+        matches.questions.append(f"nobody gets the score of {s.name}: {told}. `assign` it, or correct the class list")
+
+
+def _with_rows(students: Iterable[Student]) -> str:
+    return listed([student.label_with_row for student in students])
+
+
+def _keep_newest(matches: Matches, rivals: Sequence[Submission]) -> None:
+    """Among the submissions of one student or team, leave out those that a newer one replaces. Ask about the others."""
+    is_canvas_group = all(student.canvas_id for s in rivals for student in matches.students[s.name])
+    # A member's file may also replace another member's file that is gone. `replaced_by` remembers that.
+    gone = {s.name for s in rivals if not s.files_on_disk()} if len(rivals) > 1 else set()
+    for old, new in itertools.permutations(rivals, 2):
+        is_same_sender = is_canvas_group or old.id == new.id or {old.name, new.name} <= matches.named_after_group
+        if old.upload and new.upload and is_same_sender:
+            is_renamed = (old.id, old.digest) == (new.id, new.digest) and old.name < new.name  # in a later download
+            is_replaced = old.upload < new.upload or (old.upload == new.upload and is_renamed)
+        else:
+            is_replaced = old.name in gone and (new.name not in gone or old.replaced_by == new.name)
+        if is_replaced and matches.replaced.get(new.name) != old.name:
+            matches.replaced[old.name] = new.name
+            matches.students.pop(old.name, None)
+    left = [s for s in rivals if s.name not in matches.replaced]
+    if len({s.digest for s in left}) > 1:
+        names, owner = listed([s.name for s in left]), matches.owners[left[0].name]
+        if len({frozenset(student.who for student in matches.students[s.name]) for s in left}) > 1:
+            told = f"the group {owner!r} has handed in {names}, and each counts for its own member"
+        else:
+            told = f"{names} are all from {matches.names(left[0].name)}"
+        matches.questions.append(f"{told}: if one is an older attempt, `remove` it")
+
+
+def _share_in_teams(matches: Matches, roster: Roster, teams: Collection[str]) -> None:
+    """Add the members of teams who have no submission of their own, and list each student once."""
+    matches.have_own = {student.who for found in matches.students.values() for student in found}
+    for name, found in matches.students.items():
+        if found[0].group in teams:
+            partners = [x for x in roster.students if x.group == found[0].group]
+            found = [*found, *(x for x in partners if x.who not in matches.have_own | matches.in_doubt)]
+        late_last = sorted(found, key=lambda student: [None, False, True].index(student.late))
+        people = {student.who: student for student in (*found, *late_last)}  # of several rows, the one that is late
+        matches.students[name] = list(people.values())
+        for who in people:
+            matches.submissions[who].append(name)
+
+
+def add_groups(roster: Roster, groups: Roster) -> None:
+    """Give the students of a class list their groups from a second table. Raises GradingError if it has none."""
+    if "group" not in groups.columns.values():
+        raise GradingError(f"{groups.file} has no column that is called Group or group_name")
+    lookup, group_of, unknown = Lookup(roster), {}, []
+    for member in (student for student in groups.students if student.group):
+        found = [x for x in roster.students if member.canvas_id and x.canvas_id == member.canvas_id]
+        clues = [Clue(text, lookup.called(text)) for text in (member.name, member.email, *member.ids)]
+        people = {x.who for x in found or fitting_all([clue for clue in clues if clue.students])}
+        if len(people) == 1:
+            group_of[people.pop()] = member.group
+        else:
+            unknown.append(member.label_with_row)
+    roster.students = [replace(student, group=group_of.get(student.who, "")) for student in roster.students]
+    roster.groups_data = groups.data
+    roster.notes += groups.notes
+    if unknown:
+        roster.notes.append(f"{groups.file}: no single student of {roster.file} fits {listed(unknown)}")
+
+
+def find(text: str, submissions: Iterable[Submission], matches: Matches) -> str:
+    """Return the name of a submission, given this name, or a student's name, ID or e-mail address.
+
+    Upper and lower case are equal, and the beginning is enough if it is unambiguous. If no submission fits, return
+    `text`. Raises GradingError if several fit.
+    """
+    names: dict[str, set[str]] = {}
+    for s in submissions:
+        # The names that Moodle or Canvas gave the file count like those of a student in the class list.
+        people = [Student(0, s.student, (s.id, s.name), "", "", None), *matches.students.get(s.name, ())]
+        names[s.name] = {"".join(called) for student in people for called in student.names}
+    if text in names:
+        return text
+    typed = letters(text)
+    for fits in (str.__eq__, str.startswith):
+        found = [name for name, called in names.items() if typed and any(fits(other, typed) for other in called)]
+        found = [name for name in found if name not in matches.replaced] or found
+        if len(found) == 1:
+            return found[0]
+        if found:
+            raise GradingError(f"{text} may be {listed(found)}: write more of the name")
+    return text

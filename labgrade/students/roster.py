@@ -1,0 +1,213 @@
+"""Class lists: Moodle's grading worksheet, Canvas's gradebook, or any table with names and IDs or e-mail addresses.
+
+The table is a text file in any usual encoding, with any usual separator, and may have a title above its header.
+"""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import csv
+import functools
+import io
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labgrade.base.wording import listed
+from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header, letters, words
+from labgrade.students.roster_dates import END_OF_DAY, Dates, status_says_late
+from labrun.sanitize import shown
+
+SEPARATORS = ",;\t|"
+NAME = 200  # characters of a name that are kept
+SUMMARY = re.compile(
+    "(class|course|grand|overall)?(total|sum|average|mean|median|maximum|minimum|standarddeviation|summe|mittelwert|"
+    "durchschnitt|moyenne|somme|promedio|suma|media|somma|gemiddelde|totaal)s?(score|grade|mark|point)?s?"
+)
+"""The label of a row that is no student's, in the form of `letters`."""
+
+
+@dataclass(frozen=True)
+class Student:
+    """A row of the class list."""
+
+    row: int  # its place in the table, from 0
+    name: str  # "" if the class list has only IDs
+    ids: tuple[str, ...]  # also login names
+    email: str
+    group: str
+    late: bool | None  # None if the class list does not tell
+    participant: str = ""  # Moodle's identifier, such as "Participant 1234", which is also one of the `ids`
+    canvas_id: str = ""  # Canvas's number for the user, if the class list is from there; also one of the `ids`
+    has_due_date: bool = False
+    has_extension: bool = False
+
+    @property
+    def who(self) -> object:
+        """Identify the student. A class list may have a row for each group that the student is in."""
+        return self.name, self.ids or self.email
+
+    @property
+    def label(self) -> str:
+        return self.name or self.email or self.ids[0]
+
+    @property
+    def label_with_row(self) -> str:
+        return f"{self.label} (row {self.row + 1})"
+
+    @functools.cached_property
+    def names(self) -> list[tuple[str, ...]]:
+        """The words of the IDs, the e-mail address, the part before its @, and the name in both orders.
+
+        Moodle omits apostrophes in file names: "John OBrien".
+        """
+        last_first = " ".join([*words(self.name)[-1:], *words(self.name)[:-1]])
+        names = (self.email, self.email.partition("@")[0], self.name, re.sub("['\u2019]", "", self.name), last_first)
+        hyphenated = " ".join(reversed(self.name.rpartition(" ")))  # "Al-Sayed Fatima", not "Sayed Fatima Al"
+        return list(filter(None, map(words, (*self.ids, *names, hyphenated))))
+
+    @functools.cached_property
+    def names_in_files(self) -> set[tuple[str, ...]]:
+        """The names, beginning with each of their words. Canvas calls Ada Maria Bos Cruz "boscruzadamaria".
+
+        `labgrade.students.find` ignores them: a middle name would make the beginning of another student's ambiguous.
+        """
+        return {(*name[first:], *name[:first]) for name in self.names for first in range(len(name))}
+
+
+class Roster:
+    """A class list with the form of its file. Raises GradingError if it cannot be read."""
+
+    def __init__(self, data: bytes, file: str) -> None:
+        self.data = data
+        self.file = shown(file, NAME)
+        self.groups_data = b""  # the file from which the students have their groups, if it is another one
+        self.notes: list[str] = []
+        text = self._decode(data)
+        self.newline = next((end for end in ("\r\n", "\n", "\r") if end in text), "\n")
+        self.separator = max(SEPARATORS, key=lambda separator: _plausibility(_parse(text, separator)))
+        self.rows = _parse(text, self.separator)
+        self._check_quotes(text)
+        self.header, self.columns, _ = find_header(self.rows)
+        kinds = set(self.columns.values())
+        if not (IDENTIFYING - {"first"}) & kinds:
+            raise GradingError(f"{self.file} has no column that is called Name, ID or Email: add a header")
+        self.titles = [cell.strip() for cell in self.rows[self.header]]
+        self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
+        self.platform = "moodle" if {"participant", "status"} <= kinds else "canvas" if self.points_possible else ""
+        rows = range(self.header + 1, len(self.rows))
+        self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
+        self.students = [student for row in rows if (student := self._student(row))]
+        if not self.students:
+            raise GradingError(f"{self.file} has a header and no students")
+
+    @classmethod
+    def read(cls, file: Path) -> Roster:
+        try:
+            return cls(file.read_bytes(), file.name)
+        except OSError as e:
+            raise GradingError(f"{file}: {e.strerror}") from None
+
+    def unknown_columns(self, assignment: str) -> list[str]:
+        """A note about the columns that are not understood, if there are any. Platforms have many of their own."""
+        unknown = [title for c, title in enumerate(self.titles) if c not in self.columns and title != assignment]
+        if self.platform or not any(unknown):
+            return []
+        names = listed([repr(title) for title in unknown if title])
+        return [f"{self.file}: ignored the unknown columns {names}. The grader understands {UNDERSTOOD}"]
+
+    def _decode(self, data: bytes) -> str:
+        if data.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
+            raise GradingError(f"{self.file} is a workbook: save it as CSV (UTF-8)")
+        marks = {codecs.BOM_UTF8: "utf-8", codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
+        self.mark = next(filter(data.startswith, marks), b"")
+        even, odd = data[:200:2].count(0), data[1:200:2].count(0)
+        unmarked = "utf-16-le" if odd > 25 else "utf-16-be" if even > 25 else "utf-8"
+        for encoding in (marks.get(self.mark, unmarked), "cp1252" if b"\n" in data else "mac_roman", "latin-1"):
+            with contextlib.suppress(UnicodeDecodeError):
+                text = data[len(self.mark) :].decode(encoding)
+                break
+        self.encoding = encoding
+        if "utf" not in self.encoding:
+            lines = text.splitlines()
+            line = next((line for line in lines if not line.isascii()), lines[0])
+            self.notes.append(
+                f'{self.file} is not in UTF-8. If "{shown(line, 80)}" has wrong letters, save it as UTF-8'
+            )
+        return text
+
+    def _check_quotes(self, text: str) -> None:
+        """Refuse a quotation mark that is never closed: its cell would swallow the students below it."""
+        try:
+            list(csv.reader(io.StringIO(text, newline=""), delimiter=self.separator, strict=True))
+        except csv.Error as e:
+            if "unexpected end of data" in str(e):
+                raise GradingError(f'{self.file}, row {len(self.rows)}: a " is never closed: remove it') from None
+
+    def cell(self, row: int, column: int) -> str:
+        """The text of a cell; "" if the row ends before it."""
+        return "".join(self.rows[row][column : column + 1]).strip()
+
+    def cells(self, row: int, *kinds: str) -> list[str]:
+        """The cells in the columns of some kinds that contain a letter or digit."""
+        found = [" ".join(self.cell(row, c).split()) for c, kind in self.columns.items() if kind in kinds]
+        return [shown(cell, NAME) for cell in found if words(cell)]
+
+    def _student(self, row: int) -> Student | None:
+        names = self.cells(row, "name")[:1] or [*self.cells(row, "first"), *self.cells(row, "last")]
+        ids = list(map(_without_decimals, self.cells(row, "id", "participant")))
+        emails = self.cells(row, "email")
+        name = " ".join(names)
+        whole = " ".join([name, *ids, *emails]).strip()
+        if not whole or name in ("Points Possible", "Student, Test"):  # Canvas's own rows
+            return None
+        if self.platform == "canvas" and name == "Test Student":  # Canvas's, from two columns
+            return None
+        if SUMMARY.fullmatch(letters(whole)):
+            return None
+        canvas_title = "id" if self.platform == "canvas" else "canvasuserid"
+        canvas_ids = [self.cell(row, c) for c in self.columns if letters(self.titles[c]) == canvas_title]
+        return Student(
+            row=row,
+            name=" ".join(reversed(name.split(", ", 1))),  # "Bos, Ada"
+            ids=tuple(ids),
+            email=next(iter([*emails, *filter(EMAIL.fullmatch, ids)]), ""),
+            group="".join(self.cells(row, "group")[:1]),
+            late=self._is_late(row),
+            participant="".join(self.cells(row, "participant")[:1]),
+            canvas_id=_without_decimals("".join(canvas_ids[:1])),
+            has_due_date=bool(self._date_cells(row, "due", "extension")),
+            has_extension=bool(self._date_cells(row, "extension")),
+        )
+
+    def _date_cells(self, row: int, *kinds: str) -> list[str]:
+        """A cell without a digit, such as "-" or "none", contains no date."""
+        return [cell for cell in self.cells(row, *kinds) if re.search(r"\d", cell)]
+
+    def _is_late(self, row: int) -> bool | None:
+        submitted, due = self._date_cells(row, "submitted"), self._date_cells(row, "due", "extension")
+        if submitted and due:
+            try:
+                return self._dates.read(submitted[0]) > max(self._dates.read(cell, END_OF_DAY) for cell in due)
+            except ValueError as e:
+                raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
+        status = self.cells(row, "status")
+        return status_says_late(status[0]) if self.platform == "moodle" and status else None
+
+
+def _without_decimals(id: str) -> str:
+    """Spreadsheets may write the ID 1001 as 1001.0."""
+    return re.sub(r"^(\d+)[.,]0+$", r"\1", id)
+
+
+def _parse(text: str, separator: str) -> list[list[str]]:
+    csv.field_size_limit(max(len(text), csv.field_size_limit()))  # Moodle's "Online text" can have any length
+    return list(csv.reader(io.StringIO(text, newline=""), delimiter=separator))
+
+
+def _plausibility(table: list[list[str]]) -> tuple[int, int, bool]:
+    """Rank the tables that different separators give: by their known columns, then by whether all rows fit them."""
+    header = find_header(table)
+    return header.named, len(header.kinds), all(len(row) <= len(table[header.row]) for row in table)

@@ -1,0 +1,93 @@
+"""The column of a class list that takes the scores, and the scale on which they stand there."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import re
+
+from labgrade.base.errors import GradingError
+from labgrade.students.roster import Roster, Student
+
+CANVAS_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
+
+
+class ScoreColumn:
+    """The column that is called `assignment`, or else the only one for scores. A plain table may get a new one.
+
+    Raises GradingError if the scores could belong into several columns, or a platform's list has no column for them.
+    """
+
+    def __init__(self, roster: Roster, assignment: str) -> None:
+        self._roster = roster
+        self.index = _find_column(roster, assignment)
+        self._maximums = {self._own_maximum_cell(student) for student in roster.students} - {""}
+        self.title = "".join(roster.titles[self.index : self.index + 1]) or assignment or "Score"
+
+    def is_excused(self, student: Student) -> bool:
+        return self._roster.cell(student.row, self.index) in ("EX", "N/A")
+
+    def maximum(self, student: Student) -> float:
+        """The most points that a student can get here; 0 if the class list does not tell, or has no valid number."""
+        with contextlib.suppress(ValueError):
+            return self._read_maximum(self._maximum_cell(student))
+        return 0.0
+
+    def cell(self, student: Student, score: float, max_score: float) -> str:
+        """A score on the student's scale, with a decimal comma if the class list has one. Raises ValueError."""
+        written = self._maximum_cell(student)
+        text = f"{scaled(score, max_score, self._read_maximum(written)):g}"
+        written = self._without_thousands(written)
+        has_comma = "," in written or ("." not in written and self._roster.separator == ";")
+        return text.replace(".", ",") if has_comma else text
+
+    def _maximum_cell(self, student: Student) -> str:
+        """An empty cell stands for the maximum that all other students have. Raises ValueError if they differ."""
+        own = self._own_maximum_cell(student)
+        if not own and len(self._maximums) > 1:
+            raise ValueError(f"row {student.row + 1} has no maximum score")
+        return own or "".join(self._maximums)
+
+    def _own_maximum_cell(self, student: Student) -> str:
+        roster, column = self._roster, self.index
+        beside = [roster.cell(student.row, column + 1)] if roster.platform == "moodle" else []
+        return next(
+            iter([*roster.points_possible[column : column + 1], *roster.cells(student.row, "max"), *beside]), ""
+        )
+
+    def _read_maximum(self, written: str) -> float:
+        if not written:
+            return 0.0
+        with contextlib.suppress(ValueError):
+            if 0 < (points := float(self._without_thousands(written).replace(",", "."))) < math.inf:  # nor is "nan"
+                return points
+        raise ValueError(f"{written!r} is no maximum score")
+
+    def _without_thousands(self, number: str) -> str:
+        """Moodle and Canvas never separate thousands, so "100,000" is 100 with three decimals there.
+
+        In any other list "1,000" is 1000, and so is "1.000" if semicolons separate the columns, as in countries with a
+        decimal comma. "0,500" has decimals.
+        """
+        separators = "[.,]" if self._roster.separator == ";" else ","
+        return number if self._roster.platform else re.sub(rf"(?<!^0){separators}(?=\d{{3}}(?!\d))", "", number)
+
+
+def scaled(points: float, max_score: float, maximum: float) -> float:
+    """Convert points of the lab, which gives up to `max_score`, to a scale that ends at `maximum`, unless that is 0."""
+    return round(points * maximum / (max_score or 1) if maximum else points, 2)
+
+
+def _find_column(roster: Roster, assignment: str) -> int:
+    titles = roster.titles
+    if assignment and assignment in titles:
+        return titles.index(assignment)
+    if roster.platform == "canvas":
+        choices = [c for c, title in enumerate(titles) if CANVAS_NUMBER.search(title)]
+        columns = [c for c in choices if assignment in ("", CANVAS_NUMBER.sub("", titles[c]))]
+    else:
+        choices = columns = [c for c, kind in roster.columns.items() if kind == "grade"]
+    if len(columns) > 1 or (roster.platform and not columns):
+        names = ", ".join(repr(titles[c]) for c in choices or range(len(titles)))
+        raise GradingError(f"{roster.file}: set `assignment` in the policy to the column for the scores: {names}")
+    return columns[0] if columns else max(map(len, roster.rows))

@@ -1,0 +1,93 @@
+"""Choose the Raft of a submission (labrun.solution.raft_in_folder), and tell graders about doubts and refusals."""
+
+from __future__ import annotations
+
+import contextlib
+import posixpath
+import sys
+from typing import NamedTuple
+
+from labgrade.base.wording import listed, shown
+from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
+from labgrade.submissions.similar_submissions import outline
+from labrun.solution.raft_in_folder import LAB, Folder, Source, TooMuchSource
+
+__all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
+
+
+class Choice(NamedTuple):
+    solution: str  # for --raft, in the folder of the copy
+    called: str  # for --raft, where the student has the submission: a path in the folder, or the name of a single file
+    how: str  # the file, and why it was chosen
+    outlines: tuple[str, ...] = ()  # to find similar submissions (labgrade.submissions.similar_submissions)
+
+
+def choose_file(copy: Copy, name: str, own: str) -> Choice:
+    """Choose the only file of a copy, which the student calls `own`. Raises Refused if it has no Make."""
+    source = _folder(copy).source(name)
+    if source.problem:
+        raise Refused(f"{shown(own)} {source.problem}")
+    if not source.mentions:
+        raise Refused(f"{shown(own)} offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab")
+    return Choice(name, shown(own), shown(own), (_outline(source),))
+
+
+def choose(copy: Copy, rivals: bool = False) -> Choice:
+    """Choose the solution among the files of a copy. Raises Refused.
+
+    With `rivals`, some files may be from an earlier attempt. If several offer Make, the last is chosen, with a doubt.
+    """
+    folder = _folder(copy)
+    if not folder.python:
+        held = [f"it holds {listed(sorted(copy.files))}"] if copy.files else []
+        reasons = [*held, *copy.notes()]
+        why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
+        raise Refused(f"{copy.label} holds no Python file{why}: hand in raft.py")
+    try:
+        found = folder.find_raft()
+    except TooMuchSource:
+        most = f"{copy.limits.sources / MEGABYTE:g} MB"
+        raise Refused(f"{copy.label} holds more than {most} of Python to look for Make in: hand in raft.py") from None
+    if rivals and len(found.files) > 1:
+        plain = [name for name in found.files if "/" not in name] or found.files  # an archive may hold the whole lab
+        newest = next(name for name in reversed(copy.files) if name in plain)
+        copy.doubts.append(f"{listed(found.files)} offer Make: {shown(newest)} is graded")
+        return _chosen(copy, folder, newest)
+    name = found.best
+    if not found.files:
+        raise Refused(f"{copy.label} holds no file that offers Make, only {listed(folder.python)}")
+    if name is None:
+        instead = "" if any(name.endswith("/raft.py") for name in found.files) else ", or call it raft.py"
+        several = f"{len(found.files)} files that offer Make ({listed(found.files)})"
+        raise Refused(f"{copy.label} holds {several}: hand in one{instead}")
+    if problem := folder.source(name).problem:
+        raise Refused(f"{shown(name)} in {copy.label} {problem}")
+    if found.rule != "settings" and (others := folder.other_rafts(name) or sorted({*found.files} - {name})):
+        copy.doubts.append(f"{listed(others)} offers Make, too: {shown(name)} is graded")
+    is_only = found.rule == "search" and len(found.files) == 1
+    return _chosen(copy, folder, name, " (the only file that offers Make)" if is_only else "")
+
+
+def _folder(copy: Copy) -> Folder:
+    return Folder(copy.root, copy.files, copy.limits.source, copy.limits.sources)
+
+
+def _outline(source: Source) -> str:
+    return outline(source.tree) if source.tree else ""
+
+
+def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
+    parent, file = posixpath.split(name)
+    outlines = []
+    with contextlib.suppress(TooMuchSource):  # the files beside it may be too large to be parsed
+        for other in folder.python:
+            if posixpath.dirname(other) == parent:
+                outlines.append(_outline(folder.source(other)))
+    for module in sorted(folder.source(name).imports & ((LAB - {"kvraft"}) | sys.stdlib_module_names)):
+        namesake = posixpath.join(parent, f"{module}.py")
+        if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
+            whose = "the lab" if module in LAB else "Python"
+            copy.note(f"{module}.py beside {shown(name)} is not what `import {module}` finds: {whose} has one, too")
+    called = parent if file == "__init__.py" else name
+    solution = f"{copy.root.name}/{called}".rstrip("/")
+    return Choice(solution, called or ".", f"{shown(name)} in {copy.label}{how}", tuple(outlines))

@@ -1,0 +1,147 @@
+"""Submissions: what a student handed in, which file in it is the Raft, and a clean copy to run.
+
+`look` examines each submission once, before anything runs. `take` makes the copy that is run, by the same steps:
+labgrade.submissions.export_names finds the files of one student, labgrade.submissions.last_attempt leaves out those of
+earlier attempts, and labgrade.submissions.submission_copy copies the others.
+
+A submission that cannot be graded has a `reason`: one sentence that says what is wrong, where, and what to do. After an
+unexpected error the reason names the error, and `log` has the traceback. Only an OSError of the grader's machine is
+raised: for a full or read-only disk, or for too many open files.
+"""
+
+from __future__ import annotations
+
+import os
+import traceback
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from labgrade.base.scratch import scratch_folder
+from labgrade.base.wording import shown
+from labgrade.submissions.export_names import group_files, parse_name, result_names
+from labgrade.submissions.installed_packages import packages_of
+from labgrade.submissions.last_attempt import Attempt, last_attempt
+from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
+from labgrade.submissions.submission_copy import choose_solution, copy_submission
+
+
+@dataclass(frozen=True, slots=True)
+class Submission:
+    """A submission, as it was handed in."""
+
+    path: Path  # the newest file if there are several, as far as their names tell
+    name: str  # names its results: unique among the submissions of a call, and safe as a folder's name
+    student: str = ""  # from the name that Moodle or Canvas gave the file, or else from the class list
+    id: str = (
+        ""  # from the same source; an exported file has digits, "anon_..." or none (labgrade.submissions.export_names)
+    )
+    late: bool = False
+    platform: str = ""  # "moodle" or "canvas", if it exported the file
+    files: tuple[Path, ...] = ()  # all files, the newest last, if there are several; otherwise empty
+
+    # Found in the copy
+    solution: str = ""  # the argument of --raft in the copy's folder: a path such as "random.py", or a dotted module
+    called: str = ""  # the student's argument of --raft: a path in the folder or archive, or the name of a single file
+    how: str = ""  # the file that was chosen as the solution, and why
+    digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
+    only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
+    outlines: tuple[str, ...] = field(
+        default=(), repr=False
+    )  # digests of syntax trees (labgrade.submissions.similar_submissions)
+    packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
+    notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
+    doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
+    undecided: tuple[str, ...] = ()  # files among which a person must choose (labgrade.submissions.last_attempt)
+    has_punctual_raft: bool = False  # whether Canvas has not marked the Raft's file as late, but a newer file
+    reason: str = ""  # why it cannot be graded; "" if it can
+    log: str = field(default="", repr=False)  # the traceback of an unexpected error
+
+    # Kept by the grades folder
+    own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
+    is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
+    decided: bool = False  # whether a person has decided that it is late or not
+    rejected: tuple[
+        str, ...
+    ] = ()  # keys of the attempts that a person has ruled out (labgrade.submissions.last_attempt)
+    assigned: str = ""  # the ID, e-mail address or name of the student whom a person has named as its author
+    removed: bool = False  # whether a person has removed it from the results
+    replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone
+
+    @property
+    def who(self) -> object:
+        """Identify the student by the data from Moodle or Canvas, or else by the path."""
+        return (self.platform, self.id, self.student) if self.platform else self.path
+
+    @property
+    def upload(self) -> int:
+        """Canvas's number for the newest file, which grows with time; 0 for other files."""
+        return parse_name(self.path.name).upload
+
+    @property
+    def attempt(self) -> Attempt:
+        return last_attempt(self.files or (self.path,), self.rejected)
+
+    def files_on_disk(self) -> list[Path]:
+        """The files that exist now, the newest last. They include the student's newer files from the same platform."""
+        files = self.files or (self.path,)
+        return [file for _, of_student in group_files(files) for file in of_student if os.path.lexists(file)]
+
+    def has_same_files(self, other: Submission) -> bool:
+        """Whether another submission has the same files and solution. Exports may change the names around them."""
+        if self.only_file and self.only_file == other.only_file:
+            return True
+        # The name of the copy's folder matters only if the solution is this folder: a package may import itself
+        mine, others = (s.solution.partition("/")[2] or s.solution for s in (self, other))
+        return (self.digest, mine) == (other.digest, others)
+
+
+def look(paths: Iterable[str | os.PathLike[str]], reserved: Iterable[str] = ()) -> list[Submission]:
+    """Examine each submission and name it. `reserved` are names that no submission may get, such as "index.html"."""
+    grouped = group_files([Path(os.path.abspath(path)) for path in paths])
+    return [examine(name, files) for name, (_, files) in zip(result_names(grouped, reserved), grouped, strict=True)]
+
+
+def examine(name: str, files: list[Path], rejected: tuple[str, ...] = ()) -> Submission:
+    """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
+    facts = parse_name(files[-1].name)
+    student = facts.student.encode(errors="backslashreplace").decode()
+    several = tuple(files) if len(files) > 1 else ()
+    s = Submission(files[-1], name, student, facts.id, facts.late, facts.platform, several, rejected=rejected)
+    with scratch_folder() as scratch:
+        copy = Copy(scratch)
+        try:
+            attempt = s.attempt
+            copy.doubts += attempt.doubts
+            is_punctual = facts.late and any(not parse_name(raft.name).late for raft in attempt.rafts)
+            s = replace(s, undecided=tuple(attempt.undecided), has_punctual_raft=is_punctual)
+            choice = choose_solution(copy, copy_submission(attempt.files, copy))
+            s = replace(s, **choice._asdict(), packages=packages_of(scratch))
+            s = replace(s, digest=copy.digest(), only_file=_digest_of_only_file(copy))
+        except Refused as e:
+            s = replace(s, reason=str(e))
+        except Exception as e:
+            if isinstance(e, OSError) and e.errno in GRADERS_OWN:
+                raise
+            what = f"{type(e).__name__}: {shown(str(e))}"
+            log = traceback.format_exc(limit=20).encode(errors="backslashreplace").decode()[-20_000:]
+            s = replace(
+                s, reason=f"{shown(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
+            )
+    return replace(s, notes=copy.notes(), doubts=tuple(copy.doubts))
+
+
+def take(submission: Submission, destination: Path) -> None:
+    """Copy a submission into the empty folder `destination`, to run it there.
+
+    A process that starts there finds the solution with `--raft` and `submission.solution`. Raises Refused if the
+    submission has changed since `look`.
+    """
+    copy = Copy(destination)
+    copy_submission(submission.attempt.files, copy)
+    if submission.digest not in ("", copy.digest()):
+        raise Refused(f"{shown(submission.path.name)} was changed while it was graded: grade it again")
+
+
+def _digest_of_only_file(copy: Copy) -> str:
+    return next(iter(copy.files.values())).hex() if len(copy.files) == 1 else ""

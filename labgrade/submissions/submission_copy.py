@@ -1,0 +1,184 @@
+"""Copy the files of a submission into one folder, and unpack its archives.
+
+A submission is a Python file, a folder, or an archive: a zip or a tar (plain, gz, bz2 or xz). The archive can be the
+only file of a folder, as in Moodle's export, or of another archive. labgrade.submissions.safe_copy decides what a copy
+leaves out.
+
+Moodle and Canvas may export several files for one student. If several of them can hold a Raft, they are copied into one
+folder, under the names that the student gave them; a single one is treated as the whole submission. An archive beside a
+raft.py is left out.
+
+A copy keeps the names of its files, even `queue.py` and `random.py`. Therefore processes that run it must start
+with `python -P` and have the copy last on `sys.path`, so that it hides no module of Python or of the lab.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO, NamedTuple
+
+from labgrade.base.wording import shown
+from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
+from labgrade.submissions.export_names import own_name, parse_name, safe_name, without_suffix
+from labgrade.submissions.find_raft import LAB, Choice, choose, choose_file
+from labgrade.submissions.safe_copy import (
+    Copy,
+    Refused,
+    is_folder,
+    is_ignored,
+    make_folder,
+    open_file,
+    without_python_suffix,
+)
+
+
+class Layout(NamedTuple):
+    """How the files of a submission lie in its copy. The default is one folder, as the student has packed it."""
+
+    single_file: str = ""  # the name in the copy, if the submission is one Python file
+    own_name: str = ""  # the student's name for this file
+    is_merged: bool = False  # whether the student has handed in the files one by one
+
+
+def copy_submission(files: Sequence[Path], copy: Copy) -> Layout:
+    """Copy the files of one submission, of which the newest is the last. Raises Refused."""
+    parts = _parts(files, copy) if len(files) > 1 else {}
+    if len(parts) > 1:
+        _copy_parts(parts, copy)
+        copy.name_python_files()
+        return Layout(is_merged=True)
+    path = next(iter(parts.values()), files[-1])
+    exported = parse_name(path.name).file
+    own = exported or path.name
+    file_to_open = _only_archive(path) if is_folder(path) else path
+    if file_to_open is None:
+        copy.label = f"the folder {shown(own)}" if exported else "the submission"
+        _make_root(copy, own)
+        copy.add_folder(path)
+    else:
+        own = parse_name(file_to_open.name).file or file_to_open.name
+        with open_file(file_to_open, shown(own)) as file:
+            kind = kind_of_archive(file, own)
+            if not kind:
+                return Layout(_copy_python_file(file, own, copy), own)
+            copy.label = f"the {kind} {shown(own)}"
+            _make_root(copy, without_suffix(own))
+            unpack(copy, file, kind)
+    _unpack_inner(copy)
+    copy.name_python_files()
+    return Layout()
+
+
+def choose_solution(copy: Copy, layout: Layout) -> Choice:
+    """Choose the Raft among the files of a copy (labgrade.submissions.find_raft). Raises Refused."""
+    if layout.single_file:
+        return choose_file(copy, layout.single_file, layout.own_name)
+    return choose(copy, rivals=layout.is_merged)
+
+
+def can_hold_raft(path: Path) -> bool:
+    """Whether a path is a folder, or has the name of a Python file or an archive."""
+    return is_folder(path) or without_python_suffix(path.name) is not None or kind_by_name(path.name) != ""
+
+
+def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
+    """Copy a submission's only file, and return its name in the copy."""
+    stem = without_python_suffix(own)
+    if stem is None:
+        raise Refused(f"{shown(own)} is neither a Python file nor a folder, a zip or a tar: hand in raft.py")
+    is_safe = re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", stem) and len(own) < 100
+    name = f"{stem if is_safe else 'solution'}.py"
+    copy.store(name, file)
+    copy.files = {"": copy.files[name]}  # the digest does not depend on the name of a single file
+    return name
+
+
+def _make_root(copy: Copy, name: str) -> None:
+    """Make a folder for the files, called `name` if possible, because a package may import itself by that name."""
+    fits = name.isascii() and name.isidentifier() and name not in LAB | sys.stdlib_module_names
+    copy.root /= name if fits else "submission"
+    make_folder(copy.root)
+
+
+def _only_archive(folder: Path) -> Path | None:
+    """Return the only archive in a folder, if its other files cannot hold a Raft: a report, for example."""
+    try:
+        files = [path for path in folder.iterdir() if not is_ignored(path.name)]
+    except OSError:  # copying the folder fails too, and gives the reason
+        return None
+    files = list(filter(can_hold_raft, files)) or files
+    if len(files) != 1 or files[0].suffix.lower() == ".py" or files[0].is_symlink() or not files[0].is_file():
+        return None
+    with open_file(files[0], shown(files[0].name)) as file:
+        return files[0] if kind_of_archive(file, files[0].name) else None
+
+
+def _unpack_inner(copy: Copy) -> None:
+    """Unpack the only archive of a copy, if nothing else in it can hold a Raft."""
+    for _ in range(3):
+        files = [name for name in copy.files if can_hold_raft(copy.root / name)]
+        if len(files) != 1:
+            return
+        name = files[0]
+        with open(copy.root / name, "rb") as file:
+            kind = kind_of_archive(file, name)
+            if not kind:
+                return
+            del copy.files[name]
+            os.unlink(copy.root / name)
+            copy.below = name[: name.rfind("/") + 1]
+            unpack(copy, file, kind)
+
+
+def _parts(files: Sequence[Path], copy: Copy) -> dict[str, Path]:
+    """The files that can hold a Raft, by their names in the copy."""
+    parts: dict[str, Path] = {}
+    for path in files:
+        name = parse_name(path.name)
+        own = own_name(path)
+        if name.text or not can_hold_raft(path):
+            copy.note(f"left out {shown(own) or 'the online text'}: it can hold no Raft")
+            continue
+        if without_python_suffix(own) is None:
+            own = safe_name(re.sub(r"(\.py)?(\.tar)?\.\w+$", "", own))
+        if own in parts and name.upload:
+            copy.note(f"left out an earlier {shown(own)}")
+        elif own in parts:
+            copy.doubts.append(f"{shown(own)} was handed in twice: {shown(name.file or path.name)} is graded")
+        parts[own] = path
+    if "raft.py" in parts:
+        plain = parse_name(parts["raft.py"].name)
+        for own in [own for own, path in parts.items() if kind_by_name(path.name)]:
+            archive = parse_name(parts.pop(own).name)
+            if archive.upload > plain.upload:
+                copy.doubts.append(f"raft.py is graded, and not {shown(archive.file)}, which came after it")
+            else:
+                copy.note(f"left out {shown(archive.file)}: raft.py was handed in beside it")
+    return parts
+
+
+def _copy_parts(parts: dict[str, Path], copy: Copy) -> None:
+    """Copy several files as if they lay in one folder."""
+    copy.label = whole = f"the submission of {len(parts)} files"
+    _make_root(copy, "")
+    for own, path in parts.items():
+        copy.below = f"{own}/"
+        if is_folder(path):
+            make_folder(copy.root / own)
+            copy.add_folder(path)
+            continue
+        with open_file(path, shown(own)) as file:
+            if without_python_suffix(own) is not None:
+                copy.store(own, file)
+                continue
+            kind = kind_of_archive(file, path.name)
+            copy.label = f"the {kind} {shown(own)}"
+            try:
+                unpack(copy, file, kind)
+            except Refused as e:  # the Raft may be in another file
+                copy.doubts.append(str(e))
+            copy.label = whole

@@ -1,0 +1,240 @@
+"""Files through which a grader (labgrade.running) and a process that it starts (labgrade.worker.plugin) exchange data.
+
+A run is one such process. It has a folder with these files:
+
+- `plan.json` (Plan): what to run, and how. Only the grader reads and writes it.
+- `ended.jsonl`: records that the grader writes for trials that the process could not record.
+- `box/`: the only folder in which the process may write. The grader puts `task.json` (Task) there first. The process
+  writes `report/` (labrun.report), and `current`, which names the running trial in case the process ends during it.
+
+A judge writes the records of isolated trials, and a submission has no access to them. During a hunt, however, the
+submission runs in the process that writes the records, and can put anything into the box: links, FIFOs, forged records.
+So the grader opens the files there without following links, and accepts a record only for a trial of the plan, and only
+the first one for each trial. It cuts and escapes the record's texts, and takes seed and mode from the plan
+(`_received`). A hunt can only take points away.
+
+`Run.new_records` continues where its last call stopped, so that each line is read once.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import stat
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO, Any, Literal, NamedTuple
+
+import msgspec
+
+from labrun.record import Cause, Mode, NodeId, Record, from_line, to_line
+from labrun.report import RECORDS
+from labrun.sanitize import shown
+
+Stage = Literal["trials", "hunt", "isolated"]
+"""The stages of a grading: "trials", and "hunt" (labrun.hunt) for each part with a passed test.
+
+Earlier releases ran the trials in the submission's process, and confirmed them in a stage "isolated".
+"""
+
+MAX_READ = 16_000_000  # bytes of a file that is kept, and of a line; longer lines are not accepted
+LOG = re.compile(r"logs/[\w.-]{1,200}\.log")
+PICTURE = re.compile(r"pictures/[\w.-]{1,200}\.html")
+KEPT = re.compile(rf"plan\.json|ended\.jsonl|box/report/({re.escape(RECORDS)}|{LOG.pattern}|{PICTURE.pattern})")
+MAX_LOGS = 200  # logs that are kept of one run, and also the limit for its pictures
+MAX_STORY = 5_000  # characters of the failing scenario that a hunt has found
+MAX_TEXTS = 20  # warnings that are kept of a trial, and also the limit for its broken rules and its causes
+
+
+class Key(NamedTuple):
+    """A test and the number of its trial. The trial's seed is the grading's seed plus this number."""
+
+    test: str
+    trial: int
+
+    @classmethod
+    def of(cls, nodeid: str) -> Key | None:
+        found = NodeId.parse(nodeid)
+        return cls(found.test, found.trial) if found else None
+
+
+@dataclass(frozen=True)
+class Task:
+    """The grader's instructions for a process that runs trials."""
+
+    todo: list[Key]
+    called: str  # the argument of --raft in the command with which the student repeats a trial
+    servers: dict[str, Any] | None = None  # only for a judge: the sandbox and the limits of its server processes
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The grader's own description of a run."""
+
+    stage: Stage
+    mode: Mode
+    seed: int  # of trial 0
+    copy: str  # the folder where the submission runs, which is removed from records; "" if it does not run
+    lab: str  # the lab's version
+    solution: str  # a digest of the submission
+    todo: list[Key] = field(default_factory=list)
+    forgives: bool = False  # whether a broken rule of the paper is a warning instead of a failure
+    isolated: bool | None = None  # whether a judge runs the trials; None if an earlier release has run them
+
+
+class Run:
+    """The folder of one process."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.box = folder / "box"
+        self._plan: Plan | None = None
+        self._read: dict[str, int] = {}  # by file: how many bytes `new_records` has read, in whole lines
+
+    # -- the grader's side --
+
+    def prepare(self, plan: Plan, task: Task) -> None:
+        """Write the files that the process needs. Raises OSError."""
+        self.box.mkdir(parents=True)
+        (self.box / "task.json").write_bytes(msgspec.json.encode(task))
+        (self.folder / "plan.json").write_bytes(msgspec.json.encode(plan))
+        self._plan = plan
+
+    def plan(self) -> Plan | None:
+        """Return the plan, or None if its file is damaged, or missing because the grader ended before writing it."""
+        if self._plan is None:
+            with contextlib.suppress(OSError, msgspec.MsgspecError):
+                self._plan = msgspec.json.decode((self.folder / "plan.json").read_bytes(), type=Plan)
+        return self._plan
+
+    def new_records(self) -> Iterator[Record]:
+        """Yield the records written since the last call. Skip damaged lines and trials that are not in the plan.
+
+        The names of their logs and pictures are relative to the folder with the submission's results.
+        """
+        plan = self.plan()
+        if plan is None:
+            return
+        todo, copy = set(plan.todo), f"{plan.copy}/".encode()
+        for name in (f"box/report/{RECORDS}", "ended.jsonl"):
+            for line in self._new_lines(name):
+                try:
+                    record = from_line(line.replace(copy, b"") if plan.copy else line)
+                except (msgspec.MsgspecError, ValueError):
+                    continue
+                if (record.test, record.trial) in todo:
+                    yield _received(record, plan, f"runs/{self.folder.name}/box/report", grader=name == "ended.jsonl")
+
+    def _new_lines(self, name: str) -> Iterator[bytes]:
+        with contextlib.suppress(OSError), opened(self.folder, name) as file:
+            file.seek(self._read.get(name, 0))
+            size = os.fstat(file.fileno()).st_size  # a submission could make the file grow for ever
+            while file.tell() < size:
+                line = file.readline(MAX_READ)
+                if not line.endswith(b"\n") and len(line) < MAX_READ:
+                    return  # it is still being written
+                self._read[name] = file.tell()
+                yield line
+
+    def add_failures(self, trials: Iterable[Key], cause: Cause, message: str) -> None:
+        """Record a failure for trials that the process could not record. Raises OSError."""
+        plan = self.plan()
+        assert plan is not None
+        with (self.folder / "ended.jsonl").open("ab") as file:
+            for test, trial in trials:
+                seed = plan.seed + trial
+                record = Record(nodeid="", test=test, trial=trial, seed=seed, mode=plan.mode, outcome="failed")
+                file.write(to_line(record.changed(cause=cause, message=message, costly=True)) + b"\n")
+
+    def packed(self) -> dict[str, bytes]:
+        """Return the files of the run that are kept, by name. `unpack` writes them on another machine."""
+        found: dict[str, bytes] = {}
+        names = ["plan.json", "ended.jsonl", f"box/report/{RECORDS}"]
+        for files in ("box/report/logs/*", "box/report/pictures/*"):
+            names += sorted(str(path.relative_to(self.folder)) for path in self.folder.glob(files))[:MAX_LOGS]
+        for name in filter(KEPT.fullmatch, names):
+            with contextlib.suppress(OSError), opened(self.folder, name) as file:
+                found[name] = file.read(MAX_READ)
+        return found
+
+    def unpack(self, files: dict[str, bytes]) -> None:
+        """Write the files that `packed` returned for another run into this run's empty folder. Raises OSError."""
+        for name, data in files.items():
+            if KEPT.fullmatch(name):
+                path = self.folder / name
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(data)
+
+    def current(self) -> Key | None:
+        """Return the trial that the process recorded as running, or None."""
+        try:
+            with opened(self.box, "current") as file:
+                return Key.of(file.read(1000).decode(errors="replace"))
+        except OSError:
+            return None
+
+    # -- the process's side --
+
+    @staticmethod
+    def task(box: Path) -> Task:
+        return msgspec.json.decode((box / "task.json").read_bytes(), type=Task)
+
+    @staticmethod
+    def begins(box: Path, nodeid: str) -> None:
+        new = box / f"current.{os.getpid()}"
+        new.write_text(nodeid)
+        new.replace(box / "current")  # atomic, because processes that the submission forked may write it, too
+
+
+def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
+    """Return a record with only those fields and texts that the grader accepts: the submission may have forged it."""
+    if plan.forgives and record.cause == "paper":  # the cause of a trial that passed the lab's own checks
+        broken_rules = tuple(f"the paper forbids this: {message}" for message in record.broken)
+        record = record.changed(outcome="passed", log=None, causes=(), warnings=(*record.warnings, *broken_rules))
+    failed = not record.passed
+    return record.changed(
+        nodeid="",  # like the lines and the journal, it is not needed here
+        lines=(),
+        journal=None,
+        seed=plan.seed + record.trial,
+        mode=plan.mode,
+        isolated=bool(plan.isolated),
+        cause=(record.cause or "died") if failed else "",
+        message=shown(record.message) if failed else "",
+        costly=record.costly and grader,
+        repeat=shown(record.repeat),
+        warnings=_shown(record.warnings),
+        broken=_shown(record.broken),
+        unchecked=_shown(record.unchecked),
+        causes=_shown(record.causes) if failed else (),
+        story="\n".join(shown(line) for line in record.story[:MAX_STORY].splitlines()) if failed else "",
+        log=f"{report}/{record.log}" if record.log and LOG.fullmatch(record.log) else None,
+        picture=f"{report}/{record.picture}" if record.picture and PICTURE.fullmatch(record.picture) else None,
+        lab=plan.lab,
+        solution=plan.solution,
+    )
+
+
+def _shown(texts: Sequence[str]) -> tuple[str, ...]:
+    return tuple(map(shown, texts[:MAX_TEXTS])) if texts else ()
+
+
+@contextlib.contextmanager
+def opened(folder: Path, name: str) -> Iterator[IO[bytes]]:
+    """Open a regular file below a folder, without following links in `name`. Raises OSError."""
+    *folders, last = name.split("/")
+    at = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        for part in folders:
+            below = os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=at)
+            os.close(at)
+            at = below
+        number = os.open(last, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY, dir_fd=at)
+    finally:
+        os.close(at)
+    with open(number, "rb") as file:
+        if not stat.S_ISREG(os.fstat(number).st_mode):
+            raise OSError(f"{name} is no regular file")
+        yield file
