@@ -1,6 +1,6 @@
 """Paths of the repository's files, in a checkout and in an installed wheel.
 
-pyproject.toml installs the repository's top folder as `labgrade/tree`, and tests/harness as `labgrade/tree/harness`.
+pyproject.toml installs docs as `labgrade/docs`, and tests/harness as `labgrade/harness_tests`.
 The lab's own tests are in `labrun.TESTS`.
 """
 
@@ -14,9 +14,8 @@ from labrun.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 
-TOP = HOME if _IN_CHECKOUT else HOME / "labgrade" / "tree"  # the folder of conftest.py and .gitignore
-DOCS = TOP / "docs"  # the manual
-HARNESS_TESTS = HOME / "tests" / "harness" if _IN_CHECKOUT else TOP / "harness"  # its `staff` is not handed out
+DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
+HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
 GALLERY = HARNESS_TESTS / "staff" / "broken"
 SERVICE_TESTS = ("test_3a.py", "test_3b.py")  # a course with a lab 3 of its own may use these names, too
 

@@ -24,7 +24,7 @@ from string import Template
 from typing import Any
 
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import DOCS, HARNESS_TESTS, TOP, lab_tests
+from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
 from labgrade.base.policy import Grading, in_words, parts_in_words, parts_of
 from labgrade.base.scratch import replace_file, scratch_folder
 from labgrade.base.wording import listed
@@ -38,7 +38,7 @@ TEMPLATES = Path(__file__).parent / "templates"
 PAGES = ("students.md", "virtual-time.md", "races.md", "hunting.md")
 HAND_IN_SERVICE = " For lab 3, hand in the folders `raft` and `kvraft`."
 SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: what you write in `kvraft/`, common mistakes |\n"
-EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "tree")  # a wheel has tests and docs in `lab` and `tree`
+EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
 MANIFEST = ".lab.json"
 SOLUTION = "raft/raft.py"
 SKELETONS = {  # what students get in place of the solutions; these files are theirs
@@ -113,8 +113,8 @@ class Handout:
             shutil.copyfile(test, to / "tests" / test.name)
         if self.harness:
             shutil.copytree(HARNESS_TESTS, to / "tests" / "harness", ignore=shutil.ignore_patterns(*EXCLUDED))
-        for name in (".gitignore", "conftest.py"):
-            shutil.copyfile(TOP / name, to / name)
+        shutil.copyfile(TEMPLATES / "gitignore.in", to / ".gitignore")
+        shutil.copyfile(TEMPLATES / "conftest.py.in", to / "conftest.py")
         (to / "docs").mkdir()
         lab_3 = is_service_test(self.part)
         pages = [*PAGES, *(["kvraft.md"] if lab_3 else [])]

@@ -54,6 +54,13 @@ def test_one_module_imports_the_private_modules_of_pytest() -> None:
     assert users == ["labrun.command_line.pytest_internals"]
 
 
-def test_every_package_is_installed() -> None:
-    listed = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
-    assert {module for module, file in FILES.items() if file.name == "__init__.py"} <= set(listed)
+def test_wheel_gets_all_files_of_every_package() -> None:
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]
+    for package in LAYERS:
+        assert package in settings["packages"]
+        assert settings["package-data"][package] == ["**"]
+
+
+def test_handout_gets_the_conftest_of_the_repository() -> None:
+    template = REPOSITORY / "labgrade/handout/templates/conftest.py.in"
+    assert template.read_text() == (REPOSITORY / "conftest.py").read_text()
