@@ -55,6 +55,7 @@ TESTS = HOME / "tests" if (HOME / "tests" / "test_2a.py").exists() else HOME / "
 """The folder of the lab's tests. In an installed wheel, it is the package labrun.lab."""
 
 
+from labrun import moved_modules  # noqa: E402, F401 - the old paths of moved modules
 from labrun.solution import package_names  # noqa: E402 - it needs the constants above
 
 package_names.claim()

@@ -1,7 +1,7 @@
 """Aliases for names that a released version of labrun or labgrade offered, and that have moved since.
 
-A module that has lost a name contains `__getattr__ = released_names.lookup(__name__)`. The packages labsim and labwatch
-cannot import labrun, so each has a module of this name for its own aliases.
+A module that has lost a name contains `__getattr__ = released_names.lookup(__name__)`. labrun.moved_modules has
+the old paths of whole modules.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ MOVED = {
     "labgrade.HOME": "labrun:HOME",
     "labgrade.report": "labrun.report",
     "labgrade.solution": "labrun.solution",
-    "labrun.evidence.LockedCalls": "labrun.locked_calls:LockedCalls",
-    "labrun.isolated.launcher.use": "labrun.released_names:use_fork_servers",
+    "labrun.trials.evidence.LockedCalls": "labrun.watchers.locked_calls:LockedCalls",
+    "labrun.isolated.judge.launcher.use": "labrun.released_names:use_fork_servers",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
-    "labrun.settings.repeat_command": "labrun.repeat_command:repeat_command",
+    "labrun.command_line.settings.repeat_command": "labrun.command_line.repeat_command:repeat_command",
 }
 """Released names, and where they are now."""
 
@@ -46,6 +46,10 @@ def write_picture(folder: Path, journal: Any, record: Any, about: dict[str, Any]
 
 def use_fork_servers(start: Callable[[str, int], Callable[[], object]]) -> None:
     """Let `start` start this session's fork servers. It returns a function that ends one."""
-    started = pkgutil.resolve_name("labrun.isolated.launcher:Started")  # by name, because that module imports this one
-    start_fork_servers_with = pkgutil.resolve_name("labrun.isolated.run:start_fork_servers_with")
-    start_fork_servers_with(lambda module, stdin: started(start(module, stdin)))
+    started = pkgutil.resolve_name(
+        "labrun.isolated.judge.launcher:Started"
+    )  # by name, because that module imports this one
+    start_fork_servers_with = pkgutil.resolve_name("labrun.isolated.judge.trial:start_fork_servers_with")
+    start_fork_servers_with(
+        lambda module, stdin: started(start(module.replace("real_server", "server_process"), stdin))
+    )

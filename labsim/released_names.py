@@ -1,34 +1,18 @@
-"""Aliases for names that a released version of labsim offered, and that have moved since."""
+"""Let the old paths of labsim's modules work in a program that has not imported labrun, which has their table."""
 
-from __future__ import annotations
-
-import pkgutil
+import importlib
 import sys
 from importlib.machinery import ModuleSpec
-from types import ModuleType
-
-from labsim import scheduler
-from labsim.scheduler import core
-
-MOVED_MODULES = {
-    "labsim.race": {"Detector": "labsim.race_detector:Detector", "Race": "labsim.race_report:Race"},
-}
-"""Released modules, and where their names are now."""
 
 
-class _MovedModules:
-    """An import finder and loader that makes a released module when it is first imported."""
+class _Finder:
+    """Imports the table only when a module has no file, so other programs never load labrun."""
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return ModuleSpec(name, self) if name in MOVED_MODULES else None  # type: ignore[arg-type]
-
-    def create_module(self, spec: ModuleSpec) -> None:
-        return None
-
-    def exec_module(self, module: ModuleType) -> None:
-        for name, place in MOVED_MODULES[module.__name__].items():
-            setattr(module, name, pkgutil.resolve_name(place))
+        if not name.startswith("labsim."):
+            return None
+        spec: ModuleSpec | None = importlib.import_module("labrun.moved_modules").FINDER.find_spec(name)
+        return spec
 
 
-sys.meta_path.append(_MovedModules())
-vars(scheduler).update(Wakeups=core.WakeUpLatency, AT_ONCE=core.NO_LATENCY)
+sys.meta_path.append(_Finder())

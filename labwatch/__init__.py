@@ -13,8 +13,8 @@ No code of the solution runs here, because messages are read from their bytes. S
 can observe a trial in virtual time without using any of that time.
 """
 
-from labwatch import released_names  # noqa: F401 - adds the aliases
 from labwatch.journal import RING, Journal
 from labwatch.raft_rules import Broken, Monitor
+from raft._harness import released_names  # noqa: F401 - the old paths of moved modules
 
 __all__ = ["RING", "Broken", "Journal", "Monitor"]

@@ -25,7 +25,7 @@ from pathlib import Path
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.give_up import tests_to_give_up
 from labgrade.running.launch import Processes
-from labgrade.sandbox.kinds import MEGABYTE, Process
+from labgrade.sandbox.process import MEGABYTE, Process
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import Key, Run, Stage

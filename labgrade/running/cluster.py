@@ -38,7 +38,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.block_runner import Runner
 from labgrade.running.launch import Processes
-from labgrade.sandbox.kinds import SandboxError
+from labgrade.sandbox.process import SandboxError
 from labgrade.store.trial_results import Block, CostlyFailures, Graded
 from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.submission import Submission, take

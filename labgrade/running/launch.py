@@ -18,7 +18,8 @@ from labgrade.base import paths
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect, pytest_arguments
-from labgrade.sandbox.kinds import MEGABYTE, OVERHEAD, Limits, Process, SandboxError, choose
+from labgrade.sandbox.kinds import choose
+from labgrade.sandbox.process import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
 from labgrade.submissions.safe_copy import Refused

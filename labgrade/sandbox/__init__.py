@@ -26,3 +26,7 @@ Python's own module, and packages in the user's home are ignored. Only a process
 Not limited: the number of files in `writable`, and memory in unnamed files (memfd), which `Process.usage` reports. The
 caller must open files in `writable` without following links, because the submission may have put links there.
 """
+
+# The names of the released module that had this package's path
+from labgrade.sandbox.kinds import *  # noqa: F403
+from labgrade.sandbox.process import *  # noqa: F403

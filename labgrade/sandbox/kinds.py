@@ -15,9 +15,7 @@ from labgrade.base.policy import Kind
 from labgrade.sandbox import bubblewrap
 from labgrade.sandbox.confine import STAGE
 from labgrade.sandbox.files import DEVICES, VisibleFiles, check_reachable
-from labgrade.sandbox.process import MEGABYTE, OVERHEAD, USERS, Job, Limits, Process, SandboxError, Usage, take_user
-
-__all__ = ["MEGABYTE", "OVERHEAD", "USERS", "Kind", "Limits", "Process", "Sandbox", "SandboxError", "Usage", "choose"]
+from labgrade.sandbox.process import Job, Process, SandboxError, take_user
 
 Rights = dict[str, Any]  # arguments of labgrade.sandbox.confine.confine
 

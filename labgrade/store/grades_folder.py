@@ -24,7 +24,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import FORMER_TIMEOUTS, Grading
 from labgrade.base.scratch import replace_file
 from labgrade.base.wording import shown_path
-from labgrade.sandbox.kinds import SandboxError
+from labgrade.sandbox.process import SandboxError
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.export_names import parse_name

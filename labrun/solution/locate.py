@@ -28,7 +28,7 @@ FILE_NAMES = (NAME, SERVICE)
 SHIPPED = HOME / "raft" / "raft.py"
 HARNESS_FILES = {
     HOME / f"{name.replace('.', '/')}.py"
-    for name in ("raft.__init__", "raft._harness.__init__", *HARNESS, *SERVICE_HARNESS)
+    for name in ("raft.__init__", "raft._harness.__init__", "raft._harness.released_names", *HARNESS, *SERVICE_HARNESS)
 }
 HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade") if name != "raft")]
 PACKAGE_FOLDERS = {"site-packages", "dist-packages"}

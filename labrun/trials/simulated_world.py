@@ -12,6 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from labrun import HARNESS
+from labrun.moved_modules import MOVED_MODULES
 from labrun.solution.load import check_offers, find_clerk, load_error
 from labrun.solution.locate import FILE_NAMES, Solution
 from labsim import SimulationError, World
@@ -24,6 +25,9 @@ __tracebackhide__ = True
 
 STATELESS = tuple(name for name in HARNESS if not name.startswith("labgob"))
 """The modules that all worlds of a process share. Each world has its own labgob, which knows the solution's classes."""
+
+MOVED = {old: new for old, new in MOVED_MODULES.items() if isinstance(new, str)}
+"""The old paths of modules, which a solution or a course's test may import in a world, too."""
 
 SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities, rare preemptions find more bugs
 

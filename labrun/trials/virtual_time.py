@@ -27,6 +27,7 @@ from labrun import HOME, LAB
 from labrun.record import cause_of, message_of
 from labrun.solution.load import importable
 from labrun.trials.simulated_world import (
+    MOVED,
     STATELESS,
     SWITCH,
     WAKEUPS,
@@ -87,6 +88,7 @@ class VirtualTrial(TrialRun):
             fresh=[*LAB, self.file.parent, *(folder for s in solutions for folder in (s.root, *s.folders))],
             keep=self.harness,
             stateless=STATELESS,
+            moved=MOVED,
             limit=TIME_LIMIT,
             patience=Patience(PATIENCE, calls_into(self.solution, self.file), all_threads=True),
             schedule=self.schedule,

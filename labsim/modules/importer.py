@@ -52,7 +52,12 @@ class Importer:
     """The modules of one world."""
 
     def __init__(
-        self, fresh: Sequence[Path], stateless: Sequence[str], shims: Shims, detector: Detector | None
+        self,
+        fresh: Sequence[Path],
+        stateless: Sequence[str],
+        moved: Mapping[str, str],
+        shims: Shims,
+        detector: Detector | None,
     ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self._set_fresh(fresh)
@@ -67,6 +72,7 @@ class Importer:
         if hasattr(builtins, "__lazy_import__"):  # from Python 3.15 on
             self._builtins["__lazy_import__"] = self._lazy_import
         self._detector = detector
+        self._moved = moved
         self._shared_modules = SharedModules(stateless)
 
     def open(self, modules: Sequence[str]) -> None:
@@ -188,6 +194,9 @@ class Importer:
             raise ModuleNotFoundError(f"No module named {name!r}; {parent.__name__!r} is not a package", name=name)
         else:
             found = PathFinder.find_spec(name, tuple(parent.__path__))
+        if found is None and name in self._moved:
+            self.modules[name] = self.load_dotted(self._moved[name])
+            return self.modules[name]
         if found is None:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         given = self.modules.get(self._loaded_files.get(found.origin, ""))

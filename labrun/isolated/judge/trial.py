@@ -24,7 +24,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.processor import one_core
 from labrun.isolated.protocol.turns import Begin
 from labrun.record import message_of
-from labrun.trials.simulated_world import WAKEUPS, observe_encoding
+from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.watchers.refused_calls import replaced
 from labsim import Endless, World
@@ -90,7 +90,7 @@ class IsolatedTrial(VirtualTrial):
         """The judge's world. At the end, all processes are ended."""
         wakeups = WAKEUPS if self.virtual else NO_LATENCY
         fresh = [*LAB, self.file.parent]
-        world = World(self.streams, fresh=fresh, keep=self.harness, limit=TIME_LIMIT, wakeups=wakeups)
+        world = World(self.streams, fresh=fresh, keep=self.harness, moved=MOVED, limit=TIME_LIMIT, wakeups=wakeups)
         self._observer = self._start_journal(world, virtual=self.virtual)
         with replaced(sys, "path", [str(HOME), *sys.path]), self._processes(), world:
             if self.virtual:

@@ -37,6 +37,7 @@ from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution, SolutionError
 from labrun.trials.simulated_world import (
+    MOVED,
     SWITCH,
     WAKEUPS,
     Watched,
@@ -237,6 +238,7 @@ class _Worlds:
         self._world = World(
             begin.load.seed,
             keep=MODULES,
+            moved=MOVED,
             schedule=begin.schedule,
             switch=SWITCH[begin.schedule],
             wakeups=WAKEUPS,

@@ -25,7 +25,8 @@ from typing import Any
 
 from labgrade import __main__
 from labgrade.running import batch
-from labgrade.sandbox.kinds import Process, Sandbox
+from labgrade.sandbox.kinds import Sandbox
+from labgrade.sandbox.process import Process
 from labgrade.worker.run_folder import Run
 from labrun import HOME
 from labrun.record import Record, to_line

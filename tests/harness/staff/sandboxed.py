@@ -6,7 +6,9 @@ import functools
 
 import pytest
 
-from labgrade.sandbox.kinds import Kind, SandboxError, choose
+from labgrade.base.policy import Kind
+from labgrade.sandbox.kinds import choose
+from labgrade.sandbox.process import SandboxError
 
 __all__ = ["needs_sandbox", "trouble"]
 

@@ -19,11 +19,11 @@ import pytest
 from conftest import REPOSITORY
 from instant_judge import judge_at_once
 from labgrade.__main__ import main
+from labgrade.base.policy import Kind
 from labgrade.base.scratch import scratch_folder
 from labgrade.running import batch
 from labgrade.running.batch import Counts
 from labgrade.running.progress import Progress
-from labgrade.sandbox.kinds import Kind
 from labgrade.worker.run_folder import Run
 from labrun.record import Record
 from sandboxed import needs_sandbox, trouble

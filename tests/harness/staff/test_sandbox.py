@@ -26,7 +26,8 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.sandbox import bubblewrap
 from labgrade.sandbox import kinds as sandbox
 from labgrade.sandbox import process as sandboxed_process
-from labgrade.sandbox.kinds import Limits, Sandbox, SandboxError, choose
+from labgrade.sandbox.kinds import Sandbox, choose
+from labgrade.sandbox.process import Limits, SandboxError
 
 HOME = Path(sandbox.__file__).parents[1]
 TIME = 60.0  # s after which a process counts as hanging

@@ -1,0 +1,19 @@
+"""Let the old paths of moved modules work in a program that has not imported labrun, which has their table."""
+
+import importlib
+import sys
+from importlib.machinery import ModuleSpec
+
+
+class _Finder:
+    """Imports the table only when a module has no file, so other programs never load labrun."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if not name.startswith(("raft.", "kvraft.", "labwatch.")):
+            return None
+        spec: ModuleSpec | None = importlib.import_module("labrun.moved_modules").FINDER.find_spec(name)
+        return spec
+
+
+if all(type(finder).__module__ != __name__ for finder in sys.meta_path):  # each simulated world executes this module
+    sys.meta_path.append(_Finder())
