@@ -1,8 +1,8 @@
 """The gallery: broken Rafts, each with a mistake that students make, and the lab's test that catches it.
 
-Each is a file in `tests/harness/staff/broken/`, and a broken key/value service (parts 3A and 3B) one in
-`broken_services/`. A course puts its own into `tests/harness/broken/`. This module reads the last paragraph of each
-docstring:
+Each is a file in `tests/harness/staff/solutions/broken/`, and a broken key/value service (parts 3A and 3B) one in
+`broken_services/`. A course puts its own into `tests/harness/staff/broken/`. This module reads the last paragraph of
+each docstring:
 
     '''Half of the votes make a leader.
 
@@ -56,7 +56,8 @@ IMPROBABLE = 0.01  # a result that is less probable than this contradicts the do
 SELDOM = 0.05  # the share of a test's trials that may fail although the docstring says `Caught by: nothing`
 MAX_SCENARIOS = 3000  # of one hunt
 HOPELESS = 2  # a bug that so many hunts do not find is not hunted again
-FOLDERS = (GALLERY, GALLERY.with_name("broken_services"), HARNESS_TESTS / "broken")
+OWN_FOLDERS = ("broken", "staff/broken", "staff/broken_services")  # where courses put their own files
+FOLDERS = (GALLERY, GALLERY.with_name("broken_services"), *(HARNESS_TESTS / folder for folder in OWN_FOLDERS))
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fork_server import run_module
+from support.fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
 IS_HANDOUT = (REPOSITORY / ".lab.json").exists()

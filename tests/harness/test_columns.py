@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from fake_trial import FakeTrial
 from labrpc import Loss
 from labwatch import Journal
 from labwatch.views.text_timeline import columns, painted
+from support.fake_trial import FakeTrial
 
 
 @dataclass

@@ -1,0 +1,1 @@
+"""The tests, solutions and tools that a handout leaves out."""

@@ -1,0 +1,1 @@
+"""Tests of a course's work: handouts, submissions, class lists and platforms."""

@@ -1,0 +1,1 @@
+"""Tests of grading: policies, sandboxes, clusters and scores."""

@@ -1,0 +1,1 @@
+"""Tests of journals, the paper's rules, diagnoses and pictures."""

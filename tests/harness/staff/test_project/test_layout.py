@@ -1,0 +1,132 @@
+"""Tests of the rules for imports in docs/architecture.md, and that a wheel contains every package."""
+
+from __future__ import annotations
+
+import ast
+import graphlib
+import tomllib
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+
+LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", "labgrade"]
+
+FOLDERS = {
+    "labsim": ["errors trace", "scheduler", "race", "modules", "world"],
+    "labwatch": ["journal message_fields", "raft_rules source", "views", "picture causes"],
+    "labwatch.causes": ["common pointers", "lab2", "lab3"],
+    "labrun": [
+        "library_folders moved_modules record report sanitize scoring trials_table version",
+        "solution",
+        "command_line watchers",
+        "trials",
+        "hunt isolated",
+        "items",
+        "plugin",
+    ],
+    "labrun.isolated": ["protocol", "server judge"],
+    "labgrade": [
+        "worker",
+        "base",
+        "sandbox submissions",
+        "students",
+        "store",
+        "running handout",
+        "results",
+        "commands",
+        "autograder plugin",
+    ],
+}
+"""The folders and modules of a package, in levels. A folder imports only from lower levels."""
+
+FREE = {"__init__", "__main__", "released_names"}  # may import from any folder of their package
+MAX_MODULES = 20  # in a folder
+
+
+def module_name(file: Path) -> str:
+    return ".".join(file.relative_to(REPOSITORY).with_suffix("").parts).removesuffix(".__init__")
+
+
+FILES = {module_name(file): file for package in LAYERS for file in sorted((REPOSITORY / package).rglob("*.py"))}
+
+
+def imported_by(module: str) -> Iterator[str]:
+    """Yield the modules that a module imports anywhere, also in functions and only for annotations."""
+    for node in ast.walk(ast.parse(FILES[module].read_bytes())):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module:
+            for name in (f"{node.module}.{alias.name}" for alias in node.names):
+                yield name if name in FILES else node.module
+
+
+IMPORTS = {module: set(imported_by(module)) for module in FILES}
+
+
+def test_packages_import_only_those_above_them() -> None:
+    for module, imports in IMPORTS.items():
+        package = module.partition(".")[0]
+        allowed = {package} if package == "labsim" else set(LAYERS[: LAYERS.index(package) + 1])
+        assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module
+
+
+@pytest.mark.parametrize("package", FOLDERS)
+def test_folders_import_only_from_lower_levels(package: str) -> None:
+    levels = {name: level for level, names in enumerate(FOLDERS[package]) for name in names.split()}
+    inside = {m: m.removeprefix(f"{package}.").partition(".")[0] for m in FILES if m.startswith(f"{package}.")}
+    assert set(inside.values()) - FREE == set(levels)
+    upward = [
+        f"{module} imports {name}"
+        for module, folder in inside.items()
+        for name in IMPORTS[module] & inside.keys()
+        if FREE.isdisjoint([folder, inside[name]]) and inside[name] != folder
+        if levels[inside[name]] > levels[folder]
+        or (levels[inside[name]] == levels[folder] and FILES[f"{package}.{folder}"].name == "__init__.py")
+    ]
+    assert not upward
+
+
+def test_parts_of_the_harness_import_neither_config_nor_a_solution() -> None:
+    for module, imports in IMPORTS.items():
+        package, _, rest = module.partition(".")
+        if rest.startswith("_harness."):
+            above = {name for name in imports if name.startswith(f"{package}.") and "._harness" not in name}
+            assert above <= {f"{package}.api", "raft.persister"}, module
+
+
+def test_folders_are_small_and_say_what_they_contain() -> None:
+    files = [*FILES.values(), *(REPOSITORY / "tests/harness").rglob("*.py")]
+    for folder, count in Counter(file.parent for file in files if "solutions" not in file.parts).items():
+        assert count <= MAX_MODULES, folder
+        if folder.name not in ("harness", "broken"):
+            assert ast.get_docstring(ast.parse((folder / "__init__.py").read_bytes())), folder
+
+
+def test_modules_do_not_import_each_other_in_a_circle() -> None:
+    """A module may import its own package, which Python has imported before it in any case."""
+    graph = {
+        module: {name for name in imports if not f"{module}.".startswith(f"{name}.")}
+        for module, imports in IMPORTS.items()
+    }
+    graphlib.TopologicalSorter(graph).prepare()  # raises CycleError
+
+
+def test_one_module_imports_the_private_modules_of_pytest() -> None:
+    users = [module for module, imports in IMPORTS.items() if any(name.startswith("_pytest") for name in imports)]
+    assert users == ["labrun.command_line.pytest_internals"]
+
+
+def test_wheel_gets_all_files_of_every_package() -> None:
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]
+    for package in LAYERS:
+        assert package in settings["packages"]
+        assert settings["package-data"][package] == ["**"]
+
+
+def test_handout_gets_the_conftest_of_the_repository() -> None:
+    template = REPOSITORY / "labgrade/handout/templates/conftest.py.in"
+    assert template.read_text() == (REPOSITORY / "conftest.py").read_text()

@@ -1,0 +1,181 @@
+"""Folders that the released versions wrote. They were written by running the release, and reduced to the files that matter.
+
+`released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is styles/ticker.py and bob's is
+BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two gradings with isolated trials.
+Of each pair of gradings, one is finished, and the other was killed after a few of its trials.
+"""
+
+from __future__ import annotations
+
+import base64
+import csv
+import json
+import re
+import shutil
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from labgrade.__main__ import main
+from labgrade.running import batch
+from labrun.record import from_line
+from staff.support.instant_judge import judge_at_once
+from staff.support.paths import SOLUTIONS
+from staff.support.small_course import SmallCourse
+
+RELEASED = Path(__file__).with_name("released")
+TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
+BOB = "def Make(*a):\n    return 1\n"
+
+
+@pytest.fixture(params=["97a521f", "79d03a1"])
+def released(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    return tmp_path
+
+
+def test_finished_grading_is_explained(released: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["status", str(released / "finished")]) == 0
+    assert "2 submissions" in capsys.readouterr().out
+    assert main(["explain", str(released / "finished"), "bob"]) == 0
+    told = capsys.readouterr().out
+    assert "bob: 0 of 30 points" in told
+    assert "Make must return a Raft with a method GetState" in told
+    (released / "class.csv").write_text("Name\nAnn\nBob\n")
+    assert main(["return", str(released / "finished"), "--roster", str(released / "class.csv")]) == 0
+    assert (released / "finished/scores.csv").read_text() == "Name,Score\nAnn,30\nBob,0\n"
+
+
+def test_interrupted_grading_is_continued_with_its_seed(released: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    shutil.copyfile(SOLUTIONS / "styles/ticker.py", released / "ann.py")
+    (released / "bob.py").write_text(BOB)
+    out = released / "interrupted"
+    assert main(["status", str(out)]) == 0
+    how = ["--sim", "--trials", "2", "--confirm", "0"]
+    assert main(["grade", f"{released}/ann.py", f"{released}/bob.py", "--out", str(out), *how]) == 0
+    whole = json.loads((out / "grades.json").read_text())
+    assert {grade["name"]: grade["score"] for grade in whole["submissions"]} == {"ann": 30, "bob": 0}
+    assert whole["settings"]["seed"] == 1
+
+
+@pytest.fixture(params=["79d03a1", "b7ef8d7"])
+def course(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
+    """The first of these releases confirmed two trials with three isolated ones. The second had `--confirm 1`."""
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    with tarfile.open(RELEASED / f"{request.param}-course.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    if request.param == "b7ef8d7":
+        course.write("policy.toml", Path("policy.toml").read_text() + "confirm = 1\n")
+    return course
+
+
+def runs() -> set[Path]:
+    return set(Path("out").glob("*/runs/*"))
+
+
+def old_scores() -> dict[str, float]:
+    return {g["name"]: g["score"] for g in json.loads(Path("finished/grades.json").read_text())["submissions"]}
+
+
+def test_finished_course_keeps_its_results(course: SmallCourse) -> None:
+    """In one of the courses, a submission is called roster.csv, as the grader's copy of the class list is now."""
+    shutil.copytree("finished", "out")
+    before = runs()
+    course.write("class.csv", "Name,ID\nAnn,1\nBob,2\nJane Doe,3\n")
+    course.run("return", "out", "--roster", "class.csv")
+    assert course.scores() == old_scores()
+    course.grade(files="subs/*")
+    assert (course.scores(), runs()) == (old_scores(), before)
+    assert course.upload() == {"Ann": "30", "Bob": "0", "Jane Doe": "15"}
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_and_isolated_trials_stay_separate_numbers(course: SmallCourse) -> None:
+    shutil.copytree("finished", "out")
+    course.grade(files="subs/*")
+    old, new = (
+        list(csv.DictReader(Path(out, "grades.csv").read_text("utf-8-sig").splitlines())) for out in ("finished", "out")
+    )
+    counts = [column for column in old[0] if column.startswith("Test")]
+    assert [[row[column] for column in counts] for row in new] == [[row[column] for column in counts] for row in old]
+    assert "5 of 5 trials passed" in course.run("explain", "out", "ann")
+
+
+def test_interrupted_course_runs_only_what_is_missing(course: SmallCourse) -> None:
+    shutil.copytree("interrupted", "out")
+    before = runs()
+    assert re.search("; (1 of 4|2 of 3) submissions are done", course.run("status", "out"))  # as its release says
+    assert "left out of the files to upload, because trials are missing" in course.run("return", "out")
+    assert "earlier results" not in course.grade(files="subs/*")
+    assert course.scores() == old_scores()
+    assert before < runs()
+    assert not list(Path("out/bob/runs").glob("0002"))
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_without_isolation_give_no_points_alone(course: SmallCourse) -> None:
+    """Ann has passed both trials in her own process, where she could forge them. Her isolated trials fail."""
+    shutil.copytree("interrupted", "out")
+    course.grade("--rule", "share", files="subs/ann.py")
+    (records,) = Path("out/ann/runs/0002").rglob("records.jsonl")
+    assert len(records.read_text().splitlines()) == 3 * len(TESTS)
+    records.write_text(records.read_text().replace('"passed"', '"failed"'))
+    course.run("return", "out")
+    assert course.scores()["ann"] == 0
+
+
+def test_finished_course_gets_more_trials_and_another_test(
+    course: SmallCourse, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree("finished", "out")
+    monkeypatch.setattr(batch, "collect", lambda grading: [*TESTS, "TestBasicAgree2B"])
+    assert "earlier results" not in course.grade("--trials", "4", files="subs/*")
+    assert [(t["passed"], t["trials"]) for t in course.grades()["ann"]["tests"]] == [(4, 4)] * 4
+    assert course.scores()["ann"] == 40
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_copy_of_a_course_is_not_doubled_while_the_original_exists(course: SmallCourse) -> None:
+    """This release stored only the absolute path of each submission."""
+    shutil.copytree("finished", "out")
+    shutil.copytree("subs", "original")
+    for file in Path("out").glob("*/submission.json"):
+        stored = json.loads(file.read_text())
+        original = Path("original", Path(base64.b64decode(stored["path"]).decode()).name).absolute()
+        file.write_text(json.dumps(stored | {"path": base64.b64encode(bytes(original)).decode()}))
+    course.write("subs/bob.py", Path("subs/ann.py").read_text())
+    course.grade(files="subs/*")
+    assert course.scores() == old_scores() | {"bob": 30}
+
+
+def test_records_of_a_report_are_read(released: Path) -> None:
+    report = json.loads((released / "report/results.json").read_text())
+    assert len(report["trials"]) == 6
+    if (released / "report/records.jsonl").exists():  # since the second release
+        records = [from_line(line) for line in (released / "report/records.jsonl").read_bytes().splitlines()]
+        assert [record.passed for record in records] == [True] * 6
+
+
+def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
+    tree = released / "handout"
+    shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--rootdir={tree}", tree, "-m", "2A", "--sim"]
+    if (tree / "labrun").exists():  # the first release runs with its own plugin, and needs all its files
+        (tree / "labsim").mkdir()
+        (tree / "labsim/__init__.py").write_text("raise ImportError('this is an older one')")
+        pytester.run(*command).assert_outcomes(passed=3)
+        shutil.rmtree(tree / "labsim")
+    assert main(["handout", str(tree), "--update"]) == 0
+    assert not list(tree.rglob("*.new"))
+    assert not (tree / "labgrade").exists()
+    assert (tree / "README.md").exists()
+    assert (tree / "raft/raft.py").read_text() == (SOLUTIONS / "styles/ticker.py").read_text()
+    pytester.run(*command).assert_outcomes(passed=3, deselected=25)

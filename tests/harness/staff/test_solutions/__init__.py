@@ -1,0 +1,1 @@
+"""Tests that correct solutions pass, and that broken ones are caught."""

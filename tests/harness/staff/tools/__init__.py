@@ -1,0 +1,1 @@
+"""Programs for contributors: benchmarks, and measurements of what the lab catches."""

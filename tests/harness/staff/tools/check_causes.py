@@ -1,0 +1,161 @@
+"""Count how many failures get a correct diagnosis: `python tests/harness/staff/tools/check_causes.py [PATH ...]`.
+
+Each PATH is a Raft, a key/value service, or a folder of them; without any, the gallery (`broken/`, `broken_services/`),
+`student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
+last paragraph of a broken solution's docstring (in `server.py`, if a service is a folder) says what to expect:
+
+    Caught by: TestReElection2A: expected no leader    the tests that fail; `Test: TestReElection2A` does, too
+    Cause: does AppendEntries reset the election timer  a part of a correct diagnosis; there may be several such lines
+
+A diagnosis that contains none of these texts is wrong, and so is every diagnosis of a correct Raft. A correct one has
+no such lines, or a `Test` for each test that it passes. Exits with 1 if there was a wrong one.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ast
+import re
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+SOLUTIONS = Path(__file__).parents[1] / "solutions"
+REPOSITORY = Path(__file__).parents[4]
+sys.path.insert(0, str(REPOSITORY))
+
+from labrun.record import message_of, without_numbers  # noqa: E402
+from labrun.solution import locate  # noqa: E402
+from labrun.solution.service import find_service, is_service_test  # noqa: E402
+from labrun.trials.evidence import causes_of  # noqa: E402
+from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
+from labrun.watchers.rule_check import RuleCheck  # noqa: E402
+
+FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
+TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
+TESTS_OF_PASSING_SERVICES = ("TestOnePartition3A", "TestSnapshotUnreliableRecoverConcurrentPartition3B")
+
+
+class Diagnosed(NamedTuple):
+    """A trial, and its likely causes."""
+
+    message: str  # of the failure; "" if the trial has passed
+    causes: tuple[str, ...]
+
+
+class Raft(NamedTuple):
+    path: Path
+    tests: tuple[str, ...]  # that fail
+    expected: tuple[str, ...]  # texts of correct diagnoses, without numbers; () for a correct Raft
+
+
+def is_service(path: Path) -> bool:
+    return "StartKVServer" in path.read_text()
+
+
+@paused_garbage_collector()
+def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Diagnosed:
+    """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
+
+    In lab 3, the other half is the reference.
+    """
+    raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
+    service = find_service(kvraft, REPOSITORY) if is_service_test(test) else None
+    found = locate.find(raft, REPOSITORY)
+    file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
+    trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True, service=service)
+    message, error = "", None
+    with warnings.catch_warnings(record=True) as seen:
+        warnings.simplefilter("always")
+        try:
+            trial.run()
+        except Exception as e:
+            message, error = message_of(e) or repr(e), e
+    if trial.journal is None or not (message or if_passed):
+        return Diagnosed(message, ())
+    assert not trial.journal.failures, trial.journal.failures
+    rules = RuleCheck.afterwards(trial.journal, test, virtual=True)
+    return Diagnosed(message, causes_of(trial, seen, rules.broken if rules else [], error))
+
+
+def read(path: Path) -> Raft:
+    """A Raft, with what its docstring says of it."""
+    text = ast.get_docstring(ast.parse(path.read_bytes())) or ""
+    tests = re.findall(r"^(?:Caught by|Test): (Test\w+)", text, re.MULTILINE)
+    expected = map(without_numbers, re.findall(r"^Cause: (.+)$", text, re.MULTILINE))
+    return Raft(path.resolve(), tuple(dict.fromkeys(tests)), tuple(expected))
+
+
+def verdict(raft: Raft, found: Diagnosed) -> str:
+    """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
+    is_right = not raft.tests or raft.path.parent.name == "right"
+    if (found.message or is_right) and not all(_matches(raft, cause) for cause in found.causes):
+        return "wrong"
+    if not found.message:
+        return ""
+    return "correct" if found.causes or _matches(raft, found.message) else "none"
+
+
+def _matches(raft: Raft, text: str) -> bool:
+    return any(expected in without_numbers(text) for expected in raft.expected)
+
+
+def _run(job: tuple[Raft, str, int]) -> tuple[Raft, str, int, Diagnosed]:
+    raft, test, seed = job
+    sys.stderr = open("/dev/null", "w")  # noqa: SIM115 - tracebacks of threads that die
+    return raft, test, seed, diagnose(raft.path, test, seed)
+
+
+def _rafts(paths: list[Path]) -> Iterator[Raft]:
+    for path in paths:
+        files = sorted([*path.glob("[!_]*.py"), *path.glob("*/server.py")]) if path.is_dir() else [path]
+        files = [path / "server.py"] if path / "server.py" in files else files
+        yield from (read(file) for file in files if "\nCaught by: nothing\n" not in file.read_text())
+
+
+def _tests(raft: Raft, whole_parts: bool) -> Sequence[str]:
+    tests = raft.tests or (TESTS_OF_PASSING_SERVICES if is_service(raft.path) else TESTS_OF_PASSING_RAFTS)
+    if not whole_parts:
+        return tests
+    files = sorted({REPOSITORY / f"tests/test_{test[-2:].lower()}.py" for test in tests})
+    return [test for file in files for test in re.findall(r"^def (Test\w+)", file.read_text(), re.MULTILINE)]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
+    parser.add_argument(
+        "paths", nargs="*", type=Path, default=[SOLUTIONS / folder for folder in FOLDERS], metavar="PATH"
+    )
+    parser.add_argument("--trials", type=int, default=3, help="trials of each test (default: 3)")
+    parser.add_argument("--seed", type=int, default=0, help="the first trial's seed (default: 0)")
+    parser.add_argument("--jobs", type=int, default=2, help="processes (default: 2)")
+    parser.add_argument("--whole-parts", action="store_true", help="run all tests of the parts that a docstring names")
+    parser.add_argument("-v", action="store_true", help="print every diagnosis")
+    options = parser.parse_args()
+    jobs = [
+        (raft, test, seed)
+        for raft in _rafts(options.paths)
+        for test in _tests(raft, options.whole_parts)
+        for seed in range(options.seed, options.seed + options.trials)
+    ]
+    total: Counter[str] = Counter()
+    with ProcessPoolExecutor(options.jobs) as pool:
+        for raft, test, seed, found in pool.map(_run, jobs):
+            judged = verdict(raft, found)
+            total[judged] += 1
+            if judged == "wrong" or (options.v and judged):
+                print(
+                    f"{judged}: {raft.path.parent.name}/{raft.path.name} {test} --seed {seed}: {found.message[:100]!r}"
+                )
+                for cause in found.causes:
+                    print(f"    {'' if _matches(raft, cause) else 'WRONG '}{cause}")
+    print(f"{total['correct']} failures have a correct diagnosis, {total['wrong']} a wrong one, {total['none']} none")
+    return 1 if total["wrong"] else 0
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

@@ -1,0 +1,1 @@
+"""Helpers of the harness's tests that students get, too."""

@@ -1,0 +1,103 @@
+"""Run `python -m MODULE` in a process that is forked from one which has imported pytest and the lab.
+
+Most of a short run of pytest goes into starting Python and importing modules. A forked process skips both, and still has
+its own threads, signals, output and exit status. Tests of the start itself need a new interpreter instead.
+"""
+
+from __future__ import annotations
+
+import atexit
+import functools
+import gc
+import importlib
+import json
+import os
+import runpy
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+PRELOADED = (
+    "labrun.items.item_runner",
+    "labrun.trials.virtual_time",
+    "labrun.trials.real_time",
+    "pdb",
+    "unittest.mock",
+)
+
+
+def run_module(module: str, *args: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
+    """Run `python -m module args` with the current environment and without input, and return its status and output."""
+    command = [module, *map(str, args)]
+    if sys.platform != "linux":  # Windows cannot fork, and macOS's libraries may crash after a fork
+        command = [sys.executable, "-m", *command]
+        return subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    server = _server()
+    with tempfile.NamedTemporaryFile("r") as out, tempfile.NamedTemporaryFile("r") as err:
+        request = [command, os.path.abspath(cwd or "."), dict(os.environ), out.name, err.name]
+        print(json.dumps(request), file=server.stdin, flush=True)
+        pid = int(server.stdout.readline())
+        try:
+            status = int(server.stdout.readline())
+        except BaseException:  # Ctrl-C, or the test's time limit
+            os.kill(pid, signal.SIGKILL)
+            server.stdout.readline()
+            raise
+        return subprocess.CompletedProcess(command, status, out.read(), err.read())
+
+
+@functools.cache
+def _server() -> subprocess.Popen[str]:
+    server = subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    atexit.register(server.communicate)
+    return server
+
+
+def _serve() -> None:
+    """Fork for each request on stdin, and answer with the child's process id and then with its exit status."""
+    _preload()
+    for line in sys.stdin:
+        pid = os.fork()
+        if pid == 0:
+            _run(*json.loads(line))
+            return
+        print(pid, flush=True)
+        print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), flush=True)
+
+
+def _preload() -> None:
+    """Import modules in a run without tests, because pytest warns about a plugin that it has not imported itself."""
+    os.environ["PYTEST_ADDOPTS"] = "-p no:hypothesispytest -p no:terminal -p no:cacheprovider"
+    sys.path[0] = str(Path(__file__).parents[3])  # the lab's metadata there makes all its packages count as plugins
+    with tempfile.TemporaryDirectory() as empty:
+        pytest.main([empty], [_Preloader()])
+    del sys.path[0]
+    gc.collect()
+    gc.freeze()
+
+
+class _Preloader:
+    def pytest_sessionstart(self) -> None:
+        for name in PRELOADED:
+            importlib.import_module(name)
+
+
+def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, err: str) -> None:
+    for number, (path, mode) in enumerate([(os.devnull, "r"), (out, "w"), (err, "w")]):
+        with open(path, mode) as file:
+            os.dup2(file.fileno(), number)
+    os.chdir(cwd)
+    os.environ.clear()
+    os.environ.update(environment)
+    tempfile.tempdir = None  # so that TMPDIR is read again
+    sys.path[:0] = [cwd, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
+    sys.argv = command
+    runpy.run_module(command[0], run_name="__main__", alter_sys=True)
+
+
+if __name__ == "__main__":
+    _serve()
