@@ -21,8 +21,9 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Key, Run
+from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
 from labrun.solution.service import needs_service
-from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
+from labrun.trials.which_half import TRIALS, Half, compare_halves
 
 SERVICE_FILES = [REFERENCE_SERVICE.with_name(name) for name in ("server.py", "client.py", "common.py")]
 

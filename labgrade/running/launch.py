@@ -1,7 +1,7 @@
 """Start the processes of a grading: pytest with the lab's tests, with captured output and limits.
 
 The process that runs trials is a judge: it executes no line of the submission, has the grader's rights, and starts each
-server in the sandbox (labgrade.worker.plugin). In a hunt, the submission and the harness share a process in the
+server in the sandbox (labgrade.sandbox.servers). In a hunt, the submission and the harness share a process in the
 sandbox, which is much faster. The gallery's trusted Rafts also share one with the harness, but without a sandbox. A
 process starts in a copy of the submission's folder, or for a trusted Raft in the folder itself.
 """
@@ -107,7 +107,7 @@ class Processes:
             *pytest_arguments(g),
             *("-p", "labgrade.worker.plugin", f"--grading={run.box}", f"--report={run.box / 'report'}"),
             *([f"--{g.mode}"] if g.mode != "real" else []),
-            *(["--isolate"] if judge else []),
+            *(["--isolate", "-p", "labgrade.sandbox.servers"] if judge else []),
             *(["--paper"] if g.paper != "off" else []),
             f"--hunt={g.hunt}x" if stage == "hunt" else f"--trials={trials}",
             *options,

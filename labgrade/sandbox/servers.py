@@ -1,4 +1,4 @@
-"""Let a judge start its server processes in the grader's sandbox.
+"""A pytest plugin that lets a judge start its server processes in the grader's sandbox.
 
 The grader describes the sandbox in the judge's task (labgrade.worker.run_folder). The judge itself has the grader's
 rights, because it executes no line of the submission.
@@ -10,13 +10,22 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from labgrade.sandbox.kinds import Sandbox
 from labgrade.sandbox.process import Job, Limits, SandboxError
+from labgrade.worker.run_folder import Run
 
 
 def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
     """Return the value of Task.servers. The grader calls this."""
     return {"sandbox": asdict(sandbox), "limits": asdict(limits)}
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_configure(config: pytest.Config) -> None:
+    if servers := Run.task(config.getoption("--grading")).servers:
+        start_servers_in_sandbox(config.invocation_params.dir, servers)
 
 
 def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:

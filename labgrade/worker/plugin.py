@@ -1,6 +1,5 @@
 """A pytest plugin for the grader's processes: run only the assigned trials, and note which one is running.
 
-In a judge (labrun.isolated.judge), it also starts the submission's servers in the grader's sandbox.
 labgrade.running.launch starts pytest with `-p labgrade.worker.plugin --grading BOX`, where BOX is a run's folder `box`
 (labgrade.worker.run_folder).
 """
@@ -17,15 +16,6 @@ from labrun.command_line.repeat_command import name_solution
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--grading", type=Path, metavar="BOX", help="(labgrade's own)")
-
-
-@pytest.hookimpl(trylast=True)
-def pytest_configure(config: pytest.Config) -> None:
-    task = Run.task(config.getoption("--grading"))
-    if task.servers:
-        from labgrade.sandbox.servers import start_servers_in_sandbox  # not above: a hunt's sandbox hides it
-
-        start_servers_in_sandbox(config.invocation_params.dir, task.servers)
 
 
 @pytest.hookimpl(trylast=True)

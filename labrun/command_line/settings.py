@@ -19,11 +19,11 @@ import pytest
 from labrun import HOME, released_names
 from labrun.command_line.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
 from labrun.command_line.seeds import Seeds, read_seeds
+from labrun.lab_files import has_references
 from labrun.record import Mode
 from labrun.solution import locate
 from labrun.solution.locate import Solution
 from labrun.solution.service import find_service
-from labrun.trials.which_half import has_references
 
 if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule

@@ -29,6 +29,7 @@ from labrun.command_line.settings import ALL_PARTS, FIXTURE, Settings, get_setti
 from labrun.items import interrupted_trials
 from labrun.items.refused_by_graders import warn_of_refused_classes
 from labrun.items.trial_report import TrialReport
+from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
 from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
 from labrun.report import MOST_JOURNALS, cut
 from labrun.sanitize import shown
@@ -37,7 +38,7 @@ from labrun.solution.service import find_service, needs_service
 from labrun.trials.evidence import causes_of
 from labrun.trials.real_time import RealTrial
 from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
-from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, TRIALS, Half, compare_halves
+from labrun.trials.which_half import TRIALS, Half, compare_halves
 from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 from labsim.scheduler.thread_dump import is_library

@@ -17,12 +17,12 @@ import pytest
 
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.interrupted_trials import InterruptedTrial
+from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
 from labrun.trials.trial_run import TrialRun
 from labrun.trials.virtual_time import RaceFound
-from labrun.trials.which_half import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Journal

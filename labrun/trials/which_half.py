@@ -9,19 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Literal
 
-from labrun import HOME
-
 TRIALS = 5  # of each pair, unless an earlier one fails
 
-REFERENCE_RAFT = HOME / "raft" / "raft.py"
-REFERENCE_SERVICE = HOME / "kvraft" / "server.py"
 
 Half = Literal["Raft", "service"]
-
-
-def has_references() -> bool:
-    """Whether this copy of the lab has the reference solutions. A handout has the student's files in their place."""
-    return (HOME / "labgrade").is_dir() and REFERENCE_RAFT.is_file() and REFERENCE_SERVICE.is_file()
 
 
 def compare_halves(first_failure: Callable[[Half], int | None]) -> str:
