@@ -566,7 +566,7 @@ def test_deadlock_report_lists_threads_and_lines(program: Open) -> None:
     assert "  getter\n      (nowhere in the program)" in message
     assert "program.py:7 in hold\n        with second: pass  # never" in message
     assert "threading.py" not in message
-    assert caught.traceback[-1].path.parts[-2] == "labsim"
+    assert caught.traceback[-1].path.parts[-3] == "labsim"
     assert any(entry.name == "main" for entry in caught.traceback)
 
 

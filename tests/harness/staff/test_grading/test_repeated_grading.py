@@ -215,7 +215,7 @@ def test_internal_error_affects_only_one_submission(
         take(submission, to)
 
     with monkeypatch.context() as patch:
-        patch.setattr(block_runner.submissions, "take", take_but_bob)
+        patch.setattr(block_runner, "take", take_but_bob)
         assert course.grade(*everybody) == 0
     assert course.passed("ann") == [(2, 2)]
     bob = grades_of(course.out)["bob"]

@@ -22,9 +22,9 @@ from typing import IO
 
 import pytest
 
+from labgrade import sandbox
 from labgrade.base.scratch import scratch_folder
 from labgrade.sandbox import bubblewrap
-from labgrade.sandbox import kinds as sandbox
 from labgrade.sandbox import process as sandboxed_process
 from labgrade.sandbox.kinds import Sandbox, choose
 from labgrade.sandbox.process import Limits, SandboxError

@@ -688,12 +688,12 @@ real_time.noted_standstills = stopped
 
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
-from labwatch.causes import lab2
+from labwatch.causes.lab2 import order
 
 def diagnose(trial):
     raise KeyError("term 7")
 
-lab2.DEFECTS = (diagnose,)
+order.DEFECTS = (diagnose,)
 """
     result = run_with_plugin(lab, plugin, "--sim")
     error = "unknown, because the diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"
