@@ -27,6 +27,7 @@ HARNESS = (
     "raft.config",
     "raft._harness.delays",
     "raft._harness.differences",
+    "raft._harness.frames",
     "raft._harness.leaks",
     "raft._harness.locks_in_source",
     "raft._harness.observer",

@@ -208,7 +208,7 @@ class Shims:
             """Each thread's innermost frame, without those of labsim: real threads show no C code either."""
             return {t.ident: t.frame for t in thread_states(s.threads.values(), s.current) if t.frame is not None}
 
-        return _Sys(_current_frames=current_frames)
+        return _Sys(_current_frames=current_frames, _is_gil_enabled=lambda: True)  # one thread runs at a time
 
     def _patch_threading(self, threading: Any) -> None:
         s = self._scheduler

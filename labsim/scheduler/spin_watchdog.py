@@ -25,7 +25,7 @@ from typing import Any
 from labsim.errors import Spin
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.python_versions import stop_monitoring
-from labsim.scheduler.thread_dump import describe_stack, place_in_program
+from labsim.scheduler.thread_dump import describe_stack, frame_of, place_in_program
 from labsim.scheduler.thread_exit import QUIET, Interrupt, interrupt_repeatedly, post
 
 LIMIT_AFTER_CTRL_C = 0.2  # s
@@ -68,7 +68,7 @@ class _Watchdog:
             del target
             state = self._calls, scheduler.events()
             used = _processor_time(scheduler.os_thread)
-            if state != seen or in_debugger(sys._current_frames().get(scheduler.os_thread)):
+            if state != seen or (used - since >= spin / 2 and self._is_debugged(scheduler)):
                 seen, since = state, used
             elif used - since >= spin:
                 self._stop(scheduler, spin)
@@ -76,10 +76,19 @@ class _Watchdog:
             del scheduler
             time.sleep(spin / _CHECKS)
 
+    def _frame_of(self, scheduler: Scheduler) -> FrameType | None:
+        """The running frame of a world, or None if it is no longer watched. `interrupting` keeps the world open."""
+        target = self.target
+        return frame_of(scheduler.os_thread) if target is not None and target[0] is scheduler else None
+
+    def _is_debugged(self, scheduler: Scheduler) -> bool:
+        with self.interrupting:
+            return in_debugger(self._frame_of(scheduler))
+
     def _stop(self, scheduler: Scheduler, spin: float) -> None:
         with self.interrupting:
-            frame = sys._current_frames().get(scheduler.os_thread)
-            if self.target is None or self.target[0] is not scheduler or frame is None:
+            frame = self._frame_of(scheduler)
+            if frame is None:
                 return
             self.target = None  # `interrupt_repeatedly` needs to be called only once
             place, source = place_in_program(frame)

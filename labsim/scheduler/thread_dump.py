@@ -37,6 +37,15 @@ def is_library(path: str) -> bool:
     return not path or path.startswith("<") or os.path.realpath(path).startswith(_LIBRARY)
 
 
+def frame_of(os_thread: int) -> FrameType | None:
+    """The innermost frame of the open world's OS thread. Other threads call this only if it has computed for long.
+
+    The caller may follow `f_back`, but must not read `f_locals`. That is safe in Python 3.11 because an open world has
+    disabled automatic garbage collection, which could freeze the interpreter here (CPython issue 106883).
+    """
+    return sys._current_frames().get(os_thread)
+
+
 def frames_of_program(frame: FrameType | None) -> list[FrameType]:
     """The program's own frames, innermost first, given a thread's innermost frame."""
     return [f for f in _frames_from(frame) if not is_library(f.f_code.co_filename)]

@@ -45,7 +45,7 @@ from typing import Any
 from greenlet import GreenletExit
 
 from labsim.scheduler.python_versions import monitor_jumps, remove_monitoring_callbacks
-from labsim.scheduler.thread_dump import frames_of_program
+from labsim.scheduler.thread_dump import frame_of, frames_of_program
 
 
 class Ended(GreenletExit):
@@ -72,7 +72,7 @@ def interrupt_repeatedly(os_thread: int) -> None:
             raise Interrupt
 
     # Not in labsim's own functions, which must be able to catch Interrupts.
-    monitor_jumps([f.f_code for f in frames_of_program(sys._current_frames().get(os_thread))], raise_at_jump)
+    monitor_jumps([f.f_code for f in frames_of_program(frame_of(os_thread))], raise_at_jump)
     Interrupt.__init__ = staticmethod(partial(post, os_thread, Interrupt))  # type: ignore[method-assign]
     post(os_thread, Interrupt)
 

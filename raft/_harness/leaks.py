@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import sys
 import threading
 import time
 import traceback
 import warnings
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 
+from raft._harness.frames import copy_frames
 from raft._harness.threads import Place, Stacks
 
 __tracebackhide__ = True
@@ -31,19 +31,20 @@ class Crashed(SystemExit):
 def threads_using(objects: Iterable[object]) -> list[threading.Thread]:
     """Return the other threads that have one of the objects in a local variable."""
     ids = set(map(id, objects))
-    frames = sys._current_frames()
+    others = [thread for thread in threading.enumerate() if thread is not threading.current_thread()]
+    frames = copy_frames(thread.ident for thread in others)
 
     def uses(thread: threading.Thread) -> bool:
         frame = frames.get(thread.ident or 0)
         stack = traceback.walk_stack(frame) if frame else ()
-        return any(id(value) in ids for frame, _ in stack for value in list(frame.f_locals.values()))
+        return any(id(value) in ids for frame, _ in stack for value in frame.f_locals.values())
 
-    return [thread for thread in threading.enumerate() if thread is not threading.current_thread() and uses(thread)]
+    return list(filter(uses, others))
 
 
-def end_waits(threads: Iterable[threading.Thread]) -> None:
+def end_waits(threads: Collection[threading.Thread]) -> None:
     """Raise Crashed in each of the threads that waits for a Condition, as Events, Queues and Timers do."""
-    frames = sys._current_frames()
+    frames = copy_frames(thread.ident for thread in threads)
     for thread in threads:
         frame = frames.get(thread.ident or 0)
         if frame and frame.f_code.co_qualname == "Condition.wait" and "waiter" in frame.f_locals:

@@ -21,7 +21,6 @@ import inspect
 import linecache
 import os
 import re
-import sys
 import threading
 import traceback
 from collections.abc import Iterable, Iterator, Mapping
@@ -32,6 +31,7 @@ from typing import Any, Protocol
 
 import labgob
 import labrpc
+from raft._harness.frames import copy_frames
 from raft._harness.locks_in_source import locks_at
 
 _GENERATED = "<"  # begins the file names of generated code, such as "<string>" for a dataclass's methods
@@ -94,11 +94,12 @@ class Thread(Protocol):
 class Stacks:
     """The stacks of some threads. Holders of locks are searched among these threads.
 
-    `frames` has the innermost frame of each thread, by its ident. By default, Python is asked for them.
+    `frames` has the innermost frame of each thread, by its ident. By default, the threads' frames are copied.
     """
 
     def __init__(self, threads: Iterable[Thread], frames: Mapping[int, FrameType | None] | None = None) -> None:
-        frames = sys._current_frames() if frames is None else frames
+        threads = list(threads)
+        frames = copy_frames(t.ident for t in threads) if frames is None else frames
         self._frames = {t: _frames_from(frames.get(t.ident or 0)) for t in threads}
 
     def place(self, thread: Thread) -> Place | None:

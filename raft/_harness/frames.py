@@ -1,0 +1,111 @@
+"""Copy the stacks of other threads. No other module of the harness or of the plugin reads their frames.
+
+    frames = copy_frames(thread.ident for thread in threads)
+
+Reading the frames of a running thread can end the process in three ways, which `copy_frames` prevents:
+
+- Python 3.11 can collect garbage inside `sys._current_frames`, and then freezes (CPython issue 106883).
+- Python 3.11 can also collect garbage inside `frame.f_back`. A finalizer lets the other thread return from that frame,
+  and Python then writes to freed memory.
+- Without the GIL, `frame.f_locals` reads variables that the other thread may be freeing.
+
+A copy takes time from all threads. So make one only for a reason: a failure, a hang, the crash of a server, or a thread
+that has computed for long.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import sys
+from collections.abc import Iterable, Iterator
+from types import FrameType
+from typing import Any, cast
+
+# The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
+_copying = sys.modules["_thread"].RLock()
+
+
+class _Copy:
+    """The attributes of a frame at one moment."""
+
+    __slots__ = ("f_back", "f_code", "f_globals", "f_lasti", "f_lineno", "f_locals")
+
+    def __init__(self, frame: FrameType, caller: _Copy | None, with_locals: bool) -> None:
+        self.f_back = caller
+        self.f_code = frame.f_code
+        self.f_globals = frame.f_globals
+        self.f_lasti = frame.f_lasti
+        self.f_lineno = frame.f_lineno
+        self.f_locals = dict(frame.f_locals) if with_locals else {}
+
+
+def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> dict[int, FrameType]:
+    """Return a copy of the innermost frame of each of these threads, by ident. Threads that have ended are left out.
+
+    A copy has a frame's `f_code`, `f_lineno`, `f_lasti`, `f_globals` and `f_locals`, and its `f_back` is a copy, too.
+    Leave out the locals if a debugger may have stopped the thread: up to Python 3.12, reading them undoes the
+    assignments that the user has made at the prompt.
+    """
+    wanted = set(idents)
+    if not wanted:
+        return {}
+    with _copying, _no_garbage_collection(), _other_threads_paused():
+        frames = sys._current_frames()
+        stacks = {ident: _stack_from(frame) for ident, frame in frames.items() if ident in wanted}
+        frames.clear()  # it contains this frame, and would keep all others alive in a cycle
+        return {ident: _copy_stack(stack, with_locals) for ident, stack in stacks.items() if stack}
+
+
+def _stack_from(frame: FrameType | None) -> list[FrameType]:
+    """A thread's frames, innermost first, without those of this module."""
+    stack = []
+    while frame is not None:
+        if frame.f_globals is not globals():
+            stack.append(frame)
+        frame = frame.f_back
+    return stack
+
+
+def _copy_stack(stack: list[FrameType], with_locals: bool) -> FrameType:
+    copy = None
+    for frame in reversed(stack):
+        copy = _Copy(frame, copy, with_locals)
+    return cast(FrameType, copy)
+
+
+@contextlib.contextmanager
+def _no_garbage_collection() -> Iterator[None]:
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+@contextlib.contextmanager
+def _other_threads_paused() -> Iterator[None]:
+    """Without the GIL, let each other thread wait before its next instruction. The caller holds `_copying`."""
+    python: Any = sys  # these attributes are missing in Python 3.11
+    if getattr(python, "_is_gil_enabled", lambda: True)():
+        yield
+        return
+    monitoring = python.monitoring
+    tool = next(tool for tool in (4, 3, 5, 2, 1, 0) if monitoring.get_tool(tool) is None)  # 3 and 4 are not reserved
+    events = monitoring.events.INSTRUCTION, monitoring.events.PY_UNWIND
+    monitoring.use_tool_id(tool, "lab")
+    try:
+        for event in events:
+            monitoring.register_callback(tool, event, _wait_for_copy)
+        monitoring.set_events(tool, sum(events))
+        yield
+    finally:
+        monitoring.set_events(tool, 0)
+        monitoring.free_tool_id(tool)
+
+
+def _wait_for_copy(*event: object) -> None:
+    with _copying:
+        pass
