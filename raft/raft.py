@@ -267,11 +267,11 @@ class Raft:
         self.votedFor = self.me
         self.votes = 1
         self.persist()
-        self.resetElectionTimer()
         last = self.lastIndex()
         args = RequestVoteArgs(self.currentTerm, self.me, last, self.term(last))
         for peer in self.others:
             self.go(f"candidate to {peer}", self.askForVote, peer, args)
+        self.resetElectionTimer()  # after the threads have started, as in broadcast
         self.becomeLeaderIfElected()  # at once in a cluster of one server
 
     def askForVote(self, peer: int, args: RequestVoteArgs) -> None:
@@ -328,9 +328,11 @@ class Raft:
 
     def broadcast(self) -> None:
         """Send each peer its missing entries, or a heartbeat. Needs the lock."""
-        self.heartbeatDue = time.monotonic() + HEARTBEAT
         for peer in self.others:
             self.sender[peer] = self.go(f"leader to {peer}", self.replicate, peer)
+        # Count from now: on a busy machine, starting the threads can take longer than HEARTBEAT. If the next heartbeat
+        # were due at once, the ticker would keep the lock, and the threads that it starts could never send.
+        self.heartbeatDue = time.monotonic() + HEARTBEAT
 
     def replicate(self, peer: int) -> None:
         """Send one RPC to a peer, and more while they succeed and entries are missing there.
