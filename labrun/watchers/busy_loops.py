@@ -1,7 +1,11 @@
 """Find a loop of the solution that never waits, and so uses all processor time and keeps other threads from running.
 
-On real threads, `BusyLoopSampler` looks at the threads' stacks. A correct thread is nearly always found in a call that
-waits, because another thread can only interrupt it after it has computed for 5 ms.
+On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at the stack of a thread only
+while this thread keeps computing. A correct thread is then nearly always found in a call that waits, because another
+thread can only interrupt it after it has computed for 5 ms.
+
+The sampler counts its own pauses instead of reading a clock. On a busy machine a loop gets less processor time in a
+second, but the pauses are longer, too.
 """
 
 from __future__ import annotations
@@ -9,6 +13,7 @@ from __future__ import annotations
 import ast
 import functools
 import linecache
+import os
 import re
 import sys
 import threading
@@ -22,9 +27,11 @@ from types import FrameType
 from typing import NamedTuple, Self
 
 from labsim.scheduler.spin_watchdog import in_debugger
+from raft._harness.frames import copy_frames
 
-INTERVAL = 0.05  # s between two samples
-MIN_SHARE = 0.1  # of a core that the process must have used since the last sample; others may use most of the machine
+INTERVAL = 0.05  # s of a pause between two samples
+PERIOD = 4  # pauses between two readings of the threads' processor times
+MIN_SHARE = 0.1  # of a core that a thread must have used in each of the last two periods, to be sampled
 MIN_SAMPLES = 10  # that have found a thread in the same loop, and never waiting in between
 MIN_COMPUTING = 3  # of these samples that have found it computing; the others found it at a lock
 
@@ -103,8 +110,36 @@ class _Streak:
     computing: int = 0
 
 
+class _Usage:
+    """The processor time of all threads, from period to period."""
+
+    def __init__(self) -> None:
+        self._used: dict[threading.Thread, float] = {}  # s until the last period ended
+        self._computing: set[threading.Thread] = set()  # in the last period
+
+    def computing_threads(self) -> list[int | None]:
+        """End a period. Return the idents of the other threads that have computed in it, and in the one before."""
+        used = {t: _processor_time(t) for t in threading.enumerate() if t is not threading.current_thread()}
+        before, computed_before = self._used or used, self._computing
+        self._used = used
+        self._computing = {t for t in used if used[t] - before.get(t, 0.0) >= MIN_SHARE * PERIOD * INTERVAL}
+        return [thread.ident for thread in self._computing & computed_before]
+
+
+def _processor_time(thread: threading.Thread) -> float:
+    """The seconds for which a thread has computed. Only Linux tells them; elsewhere, a fifth of the process's time."""
+    if sys.platform != "linux":
+        return time.process_time() / 5
+    number = os.getpid() if thread is threading.main_thread() else thread.native_id  # a fork outdates `native_id`
+    try:
+        # Linux's id for the clock of a thread. time.pthread_getcpuclockid can crash if the thread has just ended.
+        return time.clock_gettime(~number << 3 | 6) if number else 0.0
+    except OSError:  # the thread has ended
+        return 0.0
+
+
 class BusyLoopSampler:
-    """Samples all threads during a `with` block. `owns` tells whether a file belongs to the solution."""
+    """Samples computing threads during a `with` block. `owns` tells whether a file belongs to the solution."""
 
     def __init__(self, owns: Callable[[str], bool]) -> None:
         self.found: BusyLoop | None = None
@@ -122,15 +157,16 @@ class BusyLoopSampler:
         self._thread.join()
 
     def _watch(self) -> None:
-        now, used = time.monotonic(), time.process_time()
-        while self.found is None and not self._over.wait(INTERVAL):
-            before, used_before = now, used
-            now, used = time.monotonic(), time.process_time()
-            if used - used_before >= MIN_SHARE * (now - before):
-                self.sample(sys._current_frames())
+        usage = _Usage()
+        while True:
+            suspects = usage.computing_threads()
+            for _ in range(PERIOD):
+                if self.found or self._over.wait(INTERVAL):
+                    return
+                self.sample(copy_frames(suspects, with_locals=False))
 
     def sample(self, frames: dict[int, FrameType]) -> None:
-        """Count one sample of the innermost frames of all threads."""
+        """Count one sample of the innermost frames of some threads."""
         streaks, self._streaks = self._streaks, {}
         for thread, frame in frames.items():
             text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0)
