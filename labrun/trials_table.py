@@ -7,23 +7,29 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from labrun.record import Kind, Record, without_numbers
 
+LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
+
 
 def trials_table(records: Iterable[Record]) -> list[str]:
     """Return the lines of the table, one for each test, and then the warnings.
 
-    A line has the numbers of failed and of all trials, and the mean ± standard deviation of each figure.
+    A line has the numbers of failed and of all trials, and the mean ± standard deviation of each figure. If the
+    machine was too busy to judge some trials, a last column counts them, and they do not count as failed.
     """
     by_test: dict[str, list[Record]] = {}
     for record in sorted(records, key=lambda r: r.nodeid.partition("::")[0]):  # by file, so by part of the lab
         by_test.setdefault(record.test, []).append(record)
-    rows = [("test", "failed", "total", "time (s)", "RPCs", "bytes")]
+    rows = [("test", "failed", "total", "time (s)", "RPCs", "bytes", "too busy")]
     for test, trials in by_test.items():
-        failed = str(sum(not r.passed for r in trials))
+        unjudged = sum(r.cause == "load" for r in trials)
+        failed = sum(not r.passed for r in trials) - unjudged
         seconds = _mean_and_spread([r.seconds for r in trials if r.seconds is not None], 1)
         rpcs = _mean_and_spread([r.rpcs for r in trials if r.rpcs is not None], 0)
         size = _mean_and_spread([r.bytes for r in trials if r.bytes is not None], 0)
-        rows.append((test, failed, str(len(trials)), seconds, rpcs, size))
-    return [*table(rows), *(line for trials in by_test.values() for line in _warnings(trials))]
+        rows.append((test, str(failed), str(len(trials)), seconds, rpcs, size, str(unjudged)))
+    has_unjudged = any(row[-1] != "0" for row in rows[1:])
+    lines = table([row if has_unjudged else row[:-1] for row in rows])
+    return [*lines, *(line for trials in by_test.values() for line in _warnings(trials))]
 
 
 def _warnings(trials: Sequence[Record]) -> Iterator[str]:
@@ -66,9 +72,12 @@ def grouped(records: Iterable[Record]) -> list[list[Record]]:
 
 
 def repeat_lines(records: Sequence[Record]) -> list[str]:
-    """Describe each kind of failure once: test, message, number of trials, seeds and the command that repeats it."""
+    """Describe each kind of failure once: test, message, number of trials, seeds and the command that repeats it.
+
+    Trials that the machine was too busy to judge share the last line.
+    """
     lines = []
-    for failures in grouped(records):
+    for failures in grouped(r for r in records if r.cause != "load"):
         first = min(failures, key=lambda r: r.seed)
         total = sum(r.test == first.test for r in records)
         lines += [
@@ -76,6 +85,9 @@ def repeat_lines(records: Sequence[Record]) -> list[str]:
             f"    {len(failures)} of {total} trials; {shown_seeds(r.seed for r in failures)}",
             f"    repeat with: {first.repeat}",
         ]
+    if unjudged := sum(r.cause == "load" for r in records):
+        trials = counted(len(records), "trial")
+        lines.append(f"the machine was too busy to judge {unjudged} of {trials}: {LOAD_REMEDY}")
     return lines
 
 

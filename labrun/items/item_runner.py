@@ -35,6 +35,7 @@ from labrun.report import MOST_JOURNALS, cut
 from labrun.sanitize import shown
 from labrun.solution.locate import find
 from labrun.solution.service import find_service, needs_service
+from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import causes_of
 from labrun.trials.real_time import RealTrial
 from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
@@ -137,10 +138,12 @@ class ItemRunner(ABC):
 
     def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
         """Return likely causes of the failure; `error` is what the test raised. Most need the journal."""
+        if isinstance(error, TooBusy):
+            return (self.execution.overload,)
         rules = self.rules(failed=True)
         causes = causes_of(self.execution, self.caught_warnings, rules.broken if rules else [], error)
         loop = self.execution.busy_loop if error is not None else None  # after a pass it is a warning
-        return tuple(filter(None, (self.which_half, loop and shown(loop.message), *causes)))
+        return tuple(filter(None, (self.which_half, loop and shown(loop.message), self.execution.overload, *causes)))
 
     def warn(self, warning: str) -> None:
         """Show a warning about a trial that has passed, and keep it for the record."""

@@ -224,6 +224,8 @@ def _reason(report: pytest.TestReport) -> object:
     record: Record | None = getattr(report, "lab", None)
     if record is None:
         return id(report)
+    if record.cause == "load":
+        return record.cause
     if not record.rpcs:  # the servers did not even start
         return record.cause, without_numbers(record.message)
     chain = getattr(report.longrepr, "chain", None)

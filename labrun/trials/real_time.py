@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from labrun.solution import load
+from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import TrialRun
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
@@ -39,11 +40,12 @@ class RealTrial(TrialRun):
     _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
 
     def run(self, test: Callable[[Callable[..., Config]], object]) -> None:
-        """Call the test function with a `make_config`. Raises what the function raises."""
+        """Call the test function with a `make_config`. Raises what the function raises, or TooBusy."""
         harness = Snapshot(map(importlib.import_module, self.harness))
         self._context.callback(random.setstate, random.getstate())  # other code keeps its random numbers
         random.seed(f"{self.streams}:student")
         with (
+            blamed_on_busy_machine(self),
             own_logging(),
             self._context,
             Watchdog(self.solution, self.file, lambda: self.trial),

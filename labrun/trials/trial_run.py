@@ -40,6 +40,7 @@ class TrialRun:
     self_deadlocks: Sequence[Any] = field(default=(), init=False)  # of raft._harness.threads or labsim.errors
     busy_loop: BusyLoop | None = field(default=None, init=False)
     standstills: Sequence[tuple[float, float]] = field(default=(), init=False)  # see labrun.watchers.standstills
+    overload: str = field(default="", init=False)  # what kept the machine busy (labrun.trials.busy_machine)
 
     @property
     def streams(self) -> str:

@@ -1,8 +1,8 @@
 """Find a loop of the solution that never waits, and so uses all processor time and keeps other threads from running.
 
-On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at the stack of a thread only
-while this thread keeps computing. A correct thread is then nearly always found in a call that waits, because another
-thread can only interrupt it after it has computed for 5 ms.
+On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at the stack of a thread
+only while this thread keeps computing. A correct thread is then nearly always found in a call that waits, because
+another thread can only interrupt it after it has computed for 5 ms.
 
 The sampler counts its own pauses instead of reading a clock. On a busy machine a loop gets less processor time in a
 second, but the pauses are longer, too.

@@ -1,4 +1,7 @@
-"""Notice when a busy machine does not let a trial in real time run. Then a correct Raft may fail."""
+"""Notice when a busy machine does not let a trial in real time run. Then a correct Raft may fail.
+
+labrun.trials.busy_machine draws the conclusion.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,8 @@ def noted_standstills() -> Iterator[list[tuple[float, float]]]:
 
     def watch() -> None:
         now, used = time.monotonic(), time.process_time()
-        while not over.wait(STEP):
+        while not over.is_set():
+            over.wait(STEP)
             before, used_before = now, used
             now, used = time.monotonic(), time.process_time()
             if is_standstill(now - before, used - used_before):

@@ -13,7 +13,7 @@ Nothing proves that the observation made the test fail, so the messages are call
 from __future__ import annotations
 
 from labwatch.causes.common import first_message
-from labwatch.causes.lab2 import leaders, threads
+from labwatch.causes.lab2 import leaders
 from labwatch.causes.lab2.order import likely_in_lab_2
 from labwatch.views.trial_index import Evidence, TrialIndex
 
@@ -22,8 +22,6 @@ MAX_CAUSES = 3
 
 def likely(evidence: Evidence) -> list[str]:
     trial = TrialIndex(evidence)
-    if busy := first_message([threads.busy_machine], trial):
-        return busy
     if not trial.n or evidence.journal.dropped:  # only a solution that floods the network causes so many events
         return first_message([leaders.too_many_heartbeats], trial)
     if evidence.service is None:

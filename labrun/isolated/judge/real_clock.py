@@ -3,7 +3,7 @@
 The world's clock follows real time: when no thread of the judge can run, `RealClock` waits for the next timer, and for
 messages of the processes. A process that does not read delays no other: the judge sends it the rest later.
 
-A failure proves nothing if the machine does not keep up, so the clock measures how late it wakes (`late`).
+A failure proves nothing if the machine does not keep up, so the clock notes when it wakes late (`standstills`).
 """
 
 from __future__ import annotations
@@ -18,12 +18,11 @@ from labrun.isolated.judge.launcher import Launcher
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection as Stream
 from labrun.isolated.protocol.frames import FrameError
+from labrun.watchers.standstills import MIN_STANDSTILL
 from labsim.scheduler.core import SECOND, Scheduler
 
 TICK = 0.05  # s that the clock waits at most, so that it notices when the machine does not keep up
 LOOK = 1.0  # s between two checks of all processes
-LATE = 0.1  # s. More is too much for heartbeats every 120 ms that must arrive within an election timeout of 400 ms
-ALLOWED = 1  # times in a trial that the clock may be so late; with more, a failure says nothing about the solution
 MAX_READS = 64  # from one process in a row, before the others
 MAX_UNSENT = 64 << 20  # bytes that may wait for a process to read them
 MAX_WAIT = 10.0  # s that a process may read nothing while bytes wait for it
@@ -36,7 +35,7 @@ class RealClock(Clock):
 
     def __init__(self, scheduler: Scheduler, launcher: Launcher) -> None:
         super().__init__(scheduler, launcher)
-        self.late: list[float] = []  # by how many s the clock woke late, each time that this exceeded LATE
+        self.standstills: list[tuple[float, float]] = []  # from when it was due until it woke, in s on this clock
         self._began = time.monotonic_ns() - scheduler.now()
         self._next_look = 0.0
 
@@ -45,7 +44,7 @@ class RealClock(Clock):
 
     def begin_test(self) -> None:
         """All servers have been loaded. Forget the delays until now, which do not affect the test."""
-        self.late.clear()
+        self.standstills.clear()
 
     def now(self) -> int:
         return time.monotonic_ns() - self._began
@@ -65,12 +64,12 @@ class RealClock(Clock):
 
     def _hear(self, pause: float) -> None:
         """Wait for what the processes send, or until `pause` s have passed."""
-        due = time.monotonic() + pause
+        due = self.now() / SECOND + pause
         unsent = [connection for connection in self.connections if connection.unsent]
         readable, writable, _ = select.select(self.connections, unsent, [], pause)
-        late = time.monotonic() - due
-        if late > LATE:
-            self.late.append(late)
+        woke = self.now() / SECOND
+        if woke - due > MIN_STANDSTILL:
+            self.standstills.append((due, woke))
         if not self.scheduler.ready:
             self.scheduler.advance(self.now())
         for connection in writable:

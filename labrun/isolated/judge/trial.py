@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from types import SimpleNamespace
 from typing import Any
@@ -16,14 +16,14 @@ from labrun import HOME, LAB
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.launcher import Launcher, Start
-from labrun.isolated.judge.real_clock import ALLOWED, RealClock
-from labrun.isolated.judge.reports import Died
+from labrun.isolated.judge.real_clock import RealClock
 from labrun.isolated.judge.service_judge import ServiceJudge
 from labrun.isolated.judge.shared_clock import SharedClock
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.processor import one_core
 from labrun.isolated.protocol.turns import Begin
-from labrun.record import message_of
+from labrun.trials.busy_machine import TooBusy as TooBusy
+from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.watchers.refused_calls import replaced
@@ -34,12 +34,6 @@ from labwatch import Journal
 from raft.config import TIME_LIMIT, Config, LabFailure
 
 __tracebackhide__ = True
-
-
-class TooBusy(LabFailure):
-    """A test failed while the machine did not keep up: that says nothing about the solution."""
-
-    cause = "load"
 
 
 _launchers: dict[bool, Launcher] = {}  # by whether they are for virtual time
@@ -144,21 +138,14 @@ class RealTimeIsolatedTrial(IsolatedTrial):
     """An IsolatedTrial in real time. It always keeps its journal, because it cannot be repeated."""
 
     virtual = False
-    _late: Sequence[float] = ()  # see RealClock
 
     def run(self, trace: bool = False) -> None:
         """Run the test. Raises what the test raises, and TooBusy if it failed and the machine may be the reason."""
         self.keep_journal = True
-        try:
+        with blamed_on_busy_machine(self):
             super().run()
-        except AssertionError as e:  # a LabFailure, perhaps the world's own copy
-            if len(self._late) > ALLOWED and not isinstance(e, Died) and self.busy_loop is None:
-                late = ", ".join(f"{1000 * s:.0f} ms" for s in sorted(self._late)[-3:])
-                message = f"the machine was too busy to judge; the test ended with: {message_of(e)}"
-                raise TooBusy(message, f"timers were late by {late}") from e
-            raise
 
     def _clock(self, scheduler: Scheduler) -> Clock:
         clock = RealClock(scheduler, _launcher(virtual=False))
-        self._late = clock.late
+        self.standstills = clock.standstills
         return clock

@@ -15,16 +15,6 @@ SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
-def busy_machine(trial: TrialIndex) -> Iterator[str]:
-    """The machine did not let the process run for a tenth of the trial, and for a second or more."""
-    lost = sum(trial.standstills())
-    if lost >= max(1.0, trial.end / 10):
-        yield (
-            f"the machine was too busy: it did not let the test run for {lost:.1f} of {trial.end:.1f} s. So this "
-            "result says nothing about the solution: run fewer programs at the same time, or use --sim"
-        )
-
-
 def call_with_lock_held(trial: TrialIndex) -> Iterator[str]:
     """A line of the solution called another server inside `with lock`, or between acquire and release."""
     if call := trial.evidence.call:

@@ -1,0 +1,102 @@
+"""Decide whether a busy machine may have made a trial in real time fail. Then the failure gets the cause `load`.
+
+    with blamed_on_busy_machine(run):    # turns such a failure into TooBusy
+        ...                              # runs the test, and sets run.standstills
+
+Both must hold: the machine did not let the trial run shortly before the failure, and nothing shows that the solution
+would fail on a quiet machine, too, or that it keeps the machine busy itself.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+import pytest
+
+from labrun.record import Cause, cause_of, message_of
+from labrun.trials.trial_run import TrialRun
+from labrun.trials_table import LOAD_REMEDY
+from labrun.watchers.rule_check import RuleCheck
+from labwatch.journal import Event, Failed, Sent, Took
+from raft.config import LabFailure
+
+__tracebackhide__ = True
+
+RECENT = 15.0  # s before a failure in which standstills count. The lab waits at most 10 s for an agreement.
+
+MIN_LOST: dict[Cause, float] = {"lab": 0.25, "deadlock": 2.0, "timeout": 2.0}
+"""The seconds of standstill that can explain a failure, by its cause. A quarter of a second can start an election."""
+
+WRONG_RESULTS = (
+    "(>1) leaders", "apply error", "committed values do not match", "committed but no majority", "must return",
+    "must be an ApplyMsg", "not linearizable", "get wrong value", "in Append result", "in minority completed",
+)  # fmt: skip
+"""Parts of the lab's messages about results that no delay explains."""
+
+MAX_RPCS_PER_SECOND = 30  # from one server to another. The lab allows about ten heartbeats.
+MAX_RPCS_PER_COMMAND = 4  # in addition
+
+
+class TooBusy(LabFailure):
+    """A test failed while the machine did not keep up: that says nothing about the solution."""
+
+    cause = "load"
+
+
+@contextmanager
+def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
+    """Raise TooBusy in place of a failure that the machine may have caused, and set `run.overload`."""
+    try:
+        yield
+    except (AssertionError, pytest.fail.Exception) as e:  # a LabFailure, a world's copy of it, or pytest-timeout's
+        if not _judge_overload(run, e):
+            raise
+        raise TooBusy(f"the machine was too busy to judge; the test ended with: {message_of(e)}") from e
+
+
+def _judge_overload(run: TrialRun, error: BaseException) -> bool:
+    """Return whether the machine may have caused the failure. Say in `run.overload` why the trial stood still."""
+    journal, cause = run.journal, cause_of(error)
+    if journal is None or not run.standstills or cause not in MIN_LOST:
+        return False
+    events = journal.events
+    seconds = next((e for e in events if isinstance(e, Failed)), events[-1]).time if events else 0.0
+    recent = min(RECENT, seconds)
+    failed_at = journal.origin + seconds
+    lost = sum(max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.standstills)
+    if lost < MIN_LOST[cause]:
+        return False
+    run.overload = _describe_flood(events)
+    if run.overload or _is_wrong_on_any_machine(run, error, events):
+        return False
+    run.overload = (
+        f"the machine did not let the test run for {lost:.1f} of its last {recent:.1f} s, so this result says nothing "
+        f"about the solution: {LOAD_REMEDY}"
+    )
+    return True
+
+
+def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequence[Event]) -> bool:
+    if run.busy_loop or run.self_deadlocks or any(part in message_of(error) for part in WRONG_RESULTS):
+        return True
+    if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
+        return True  # no server even tried to become the leader
+    if run.rules is None and run.journal is not None:
+        run.rules = RuleCheck.afterwards(run.journal, run.test, virtual=False)
+    return bool(run.rules and run.rules.broken)
+
+
+def _describe_flood(events: Sequence[Event]) -> str:
+    """Describe a server that sent far more RPCs than heartbeats and commands need. "" if there is none."""
+    links = Counter((e.server, e.to) for e in events if isinstance(e, Sent) and e.server >= 0)  # without clerks
+    commands = sum(isinstance(e, Took) and bool(e.leads) for e in events)
+    for (sender, receiver), rpcs in links.most_common(1):
+        seconds = max(1.0, events[-1].time - events[0].time)
+        if rpcs > MAX_RPCS_PER_SECOND * seconds + MAX_RPCS_PER_COMMAND * commands:
+            return (
+                f"server {sender} sent server {receiver} {rpcs} RPCs in {seconds:.1f} s, which keeps the machine busy: "
+                "the lab allows about ten heartbeats a second"
+            )
+    return ""
