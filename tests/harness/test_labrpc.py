@@ -650,3 +650,16 @@ def test_worker_keeps_its_name_after_a_handler_exception(net: Network, crashes: 
     assert end.Call("Moody.Work", 1, IntReply())
     assert names == ["labrpc handler"]
     assert [str(e) for e in crashes] == ["bad mood"]
+
+
+def test_lock_of_the_network_goes_only_to_a_running_thread(net: Network, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A thread that receives the lock while it waits would make all later calls wait, too."""
+    pausing, resume = threading.Event(), threading.Event()
+    monkeypatch.setattr(time, "sleep", lambda seconds: (pausing.set(), resume.wait()))
+    waiter = threading.Thread(target=net.GetTotalCount, daemon=True)
+    with net._mu:
+        waiter.start()
+        assert pausing.wait(30)
+    assert net.GetTotalCount() == 0  # overtakes the waiter
+    resume.set()
+    waiter.join()

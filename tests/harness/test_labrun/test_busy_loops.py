@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import runpy
-import sys
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from conftest import Lab
+from labrun.watchers import busy_loops
 from labrun.watchers.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
+from raft._harness.frames import copy_frames
 
 PROGRAM = """\
 import time
@@ -60,8 +62,20 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
     with running(file, step):
         for _ in range(2 * MIN_SAMPLES):
             threading.Event().wait(0.001)
-            sampler.sample(sys._current_frames())
+            sampler.sample(copy_frames(thread.ident for thread in threading.enumerate()))
     assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
+
+
+def test_only_a_thread_that_keeps_computing_is_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
+    me, period = threading.current_thread(), busy_loops.PERIOD * busy_loops.INTERVAL
+    used = 100.0  # before the trial
+    monkeypatch.setattr(busy_loops, "_processor_time", lambda thread: used if thread is me else 0.0)
+    usage, sampled = busy_loops._Usage(), []
+    for share in (0, 1, 0.02, 0.5, 0.5, 0.02):
+        used += share * period
+        with ThreadPoolExecutor() as sampler:
+            sampled.append(sampler.submit(usage.computing_threads).result())
+    assert sampled == [[], [], [], [], [me.ident], []]
 
 
 @pytest.mark.parametrize(
@@ -122,7 +136,7 @@ def TestFails2A(make_config):
 STANDS_STILL = """
 import contextlib, time
 from labrun import busy_loops, real_time
-busy_loops.INTERVAL = 0.02
+busy_loops.INTERVAL = 0.01
 real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() + 0.2, time.monotonic() + 20)])
 """
 
@@ -133,3 +147,22 @@ def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     loop = "the loop at mine.py:10, in ticker, never waits: *"
     result.stdout.fnmatch_lines([f"  warning: {loop}", "    no leader", f"    likely cause: {loop}"])
     assert "too busy" not in result.stdout.str()
+
+
+READS_NO_FRAMES = """
+import sys, pytest
+pytestmark = getattr(pytest.mark, "2A")
+readings = []
+sys.addaudithook(lambda event, arguments: event == "sys._current_frames" and readings.append(event))
+
+def TestWaits2A(make_config):
+    with make_config(3) as cfg:
+        cfg.sleep(1.5)
+    assert not readings
+"""
+
+
+@pytest.mark.release
+def test_no_stack_is_read_in_a_healthy_trial(lab: Lab) -> None:
+    lab.solution(SPINS.replace("self.due = not self.dead", "threading.Event().wait(0.05)"), "mine.py")
+    lab.run_quick("--raft=mine.py", source=READS_NO_FRAMES).assert_outcomes(passed=1)

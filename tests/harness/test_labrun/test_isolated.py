@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import math
 import os
 import re
 import sys
@@ -30,6 +31,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.solution import load, locate
 from labrun.solution.shared_state import shared
+from labrun.trials import busy_machine
 from raft.config import LabFailure, LeakWarning, Trial
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
@@ -909,17 +911,21 @@ def test_command_that_is_slow_to_decode_ends_its_server(servers: Servers) -> Non
 
 def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
     file = servers.folder / "test_x.py"
-    file.write_text("def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.fail('no leader')\n")
+    file.write_text(
+        "from raft.config import LabFailure\n"
+        "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.sleep(0.001)\n"
+        "        raise LabFailure('no answer', cause='deadlock')\n"
+    )
+    monkeypatch.setitem(busy_machine.MIN_LOST, "deadlock", 0.0)
 
-    def fail(late: list[float]) -> None:
-        trial = run.RealTimeIsolatedTrial(servers.find(), file, "TestX", 1, print)
-        monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.late.extend(late))
-        trial.run()
+    def fail(min_standstill: float) -> None:
+        monkeypatch.setattr(real_clock, "MIN_STANDSTILL", min_standstill)
+        run.RealTimeIsolatedTrial(servers.find(), file, "TestX", 1, print).run()
 
-    with pytest.raises(run.TooBusy, match="too busy to judge; the test ended with: no leader: timers were late by 200"):
-        fail([0.2, 0.2])
-    with pytest.raises(AssertionError, match="^no leader"):
-        fail([])
+    with pytest.raises(run.TooBusy, match="too busy to judge; the test ended with: no answer"):
+        fail(-math.inf)
+    with pytest.raises(AssertionError, match="^no answer"):
+        fail(math.inf)
 
 
 def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -936,7 +942,7 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
         "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.fail(str(cfg.GetState(0)))\n"
     )
     trial = run.RealTimeIsolatedTrial(servers.find(body, top), file, "TestX", 1, print)
-    monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.late.extend([0.2, 0.2]))
+    monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.standstills.append((0.0, math.inf)))
     with pytest.raises(AssertionError, match=r"^\(0, False\)"):
         trial.run()
     assert trial.busy_loop is not None

@@ -634,25 +634,6 @@ def test_standstill_is_the_fault_of_the_machine_only(duration: float, computed: 
     assert is_standstill(duration, computed) is is_machine
 
 
-STOPPED_AGAIN_AND_AGAIN = [(begin / 10, begin / 10 + 0.75) for begin in range(0, 100, 9)]
-
-
-@pytest.mark.parametrize(
-    ("mistake", "test"),
-    [("returns_the_vote", "TestInitialElection2A"), ("leader_keeps_its_timer", "TestInitialElection2A")],
-    ids=["instead of a defect", "instead of needless elections"],
-)
-def test_busy_machine_is_the_only_likely_cause(mistake: str, test: str) -> None:
-    journal = observe_trial(SOLUTIONS / f"student_mistakes/{mistake}.py", test, seed=1).journal
-    (cause,) = likely(Evidence(journal, Source([]), standstills=STOPPED_AGAIN_AND_AGAIN))
-    assert cause.startswith("the machine was too busy: it did not let the test run for ")
-    before_and_after_the_trial = [(-9.0, -1.0), (1000.0, 1009.0)]
-    for standstills in ([], before_and_after_the_trial, [(1.0, 1.1)]):
-        causes = likely(Evidence(journal, Source([]), standstills=standstills))
-        assert causes
-        assert not any("busy" in cause for cause in causes)
-
-
 def test_one_standstill_hides_what_looks_like_a_server_that_does_not_react() -> None:
     raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
     journal = observe_trial(raft, "TestInitialElection2A", seed=1).journal
@@ -666,24 +647,6 @@ def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
     result = lab.run("-p", "changes", "-m", "2A", "-k", "Initial", "--raft", "myraft.py", *arguments)
     result.assert_outcomes(failed=1)
     return result
-
-
-@pytest.mark.release
-def test_standstills_on_real_threads_are_reported(lab: Lab) -> None:
-    """The plugin replaces the thread that notes them."""
-    plugin = """
-import contextlib, time
-from labrun import real_time
-
-@contextlib.contextmanager
-def stopped():
-    now = time.monotonic()
-    yield [(now + second, now + second + 0.9) for second in range(100)]
-
-real_time.noted_standstills = stopped
-"""
-    result = run_with_plugin(lab, plugin)
-    result.stdout.fnmatch_lines(["*- likely causes -*", "the machine was too busy: *", "*- repeat with -*"])
 
 
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:

@@ -16,11 +16,15 @@ import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+import raft.raft as reference
 from labsim import World
+from raft.api import ApplyCh
+from raft.persister import Persister
 
 REPOSITORY = Path(__file__).parents[4]
 LAB = [REPOSITORY / package for package in ("labgob", "labrpc", "raft")]
@@ -1280,3 +1284,16 @@ def test_killed_server_stops_applying(server: Server) -> None:
     server.serve()
     assert server.applied == [(1, "c1")]
     assert server.threads() == []
+
+
+@pytest.mark.parametrize(("action", "deadline"), [("broadcast", "heartbeatDue"), ("startElection", "electionDue")])
+def test_ticker_pauses_however_long_threads_take_to_start(
+    monkeypatch: pytest.MonkeyPatch, action: str, deadline: str
+) -> None:
+    """Otherwise the ticker keeps the lock on a busy machine, and starts more and more threads that wait for it."""
+    started: list[object] = []
+    monkeypatch.setattr(reference, "time", SimpleNamespace(monotonic=lambda: len(started)))  # a second for each thread
+    monkeypatch.setattr(reference.Raft, "go", lambda *arguments: started.append(arguments))
+    rf = reference.Raft([None] * 3, 0, Persister(), ApplyCh())
+    getattr(rf, action)()
+    assert getattr(rf, deadline) > len(started) == 2

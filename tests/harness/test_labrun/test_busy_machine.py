@@ -1,0 +1,153 @@
+"""Tests that a failure gets the cause `load` if a busy machine may have caused it, and only then."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from conftest import Lab
+from labrpc import Request
+from labrun.record import Record, cause_of
+from labrun.trials.busy_machine import blamed_on_busy_machine
+from labrun.trials.trial_run import TrialRun
+from labrun.trials_table import repeat_lines, trials_table
+from labrun.watchers.busy_loops import BusyLoop
+from labwatch import Journal
+from raft.config import LabFailure
+
+NO_LEADER = LabFailure("expected one leader, got none")
+HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
+
+
+def failed_trial(*standstills: tuple[float, float], rpcs: int = 200, commands: int = 0) -> TrialRun:
+    """A trial that failed after 20 s, in which server 0 has sent `rpcs` RPCs and accepted `commands` commands."""
+    now = 0.0
+    solution: Any = None
+    run = TrialRun(solution, Path("test_x.py"), "TestX2A", 1, print)
+    run.standstills = standstills
+    run.journal = journal = Journal(lambda: now)
+    journal.began_trial(2)
+    for server in range(2):
+        journal.started(server, 1, [f"{server} to 0", f"{server} to 1"])
+    for number in range(1, rpcs + 1):
+        journal.sent(Request("0 to 1", "Raft.Ping", int, b"\x01", int, number))
+    for index in range(1, commands + 1):
+        journal.took(0, 1, index, (index, 1, True))
+    now = 20.0
+    journal.failed("it failed", False)
+    return run
+
+
+def cause_after(run: TrialRun, error: Exception = NO_LEADER) -> str:
+    with pytest.raises(AssertionError) as raised, blamed_on_busy_machine(run):
+        raise error
+    return cause_of(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("standstills", "error", "cause"),
+    [
+        ([], NO_LEADER, "lab"),
+        ([(19.0, 19.1)], NO_LEADER, "lab"),
+        ([(19.0, 19.3)], NO_LEADER, "load"),
+        ([(n, n + 0.1) for n in range(15, 20)], NO_LEADER, "load"),
+        ([(1.0, 4.0), (20.0, 25.0)], NO_LEADER, "lab"),
+        ([(19.0, 19.3)], HANG, "deadlock"),
+        ([(12.0, 19.0)], HANG, "load"),
+        ([(12.0, 19.0)], LabFailure("thread 'ticker' died: KeyError", cause="died"), "died"),
+        ([(12.0, 19.0)], LabFailure("term 2 has 2 (>1) leaders"), "lab"),
+        ([(12.0, 19.0)], LabFailure("apply error: server 1 apply out of order 3"), "lab"),
+    ],
+    ids=["quiet", "brief", "once", "often", "long before and in clean-up", "hang", "slow hang", "died", "two", "order"],
+)
+def test_only_a_failure_that_standstills_explain_is_excused(
+    standstills: list[tuple[float, float]], error: Exception, cause: str
+) -> None:
+    assert cause_after(failed_trial(*standstills), error) == cause
+
+
+def test_busy_loop_is_not_excused() -> None:
+    run = failed_trial((12.0, 19.0))
+    run.busy_loop = BusyLoop("raft.py", 10, "ticker")
+    assert cause_after(run) == "lab"
+
+
+def test_raft_that_sends_nothing_is_not_excused() -> None:
+    assert cause_after(failed_trial((12.0, 19.0), rpcs=0)) == "lab"
+
+
+def test_broken_rule_is_not_excused() -> None:
+    run = failed_trial((12.0, 19.0))
+    assert run.journal is not None
+    for server in range(2):
+        run.journal.asked(server, 1)
+        run.journal.said(server, 1, (1, True))
+    assert cause_after(run) == "lab"
+
+
+def test_flood_is_named_unless_commands_explain_it() -> None:
+    run = failed_trial((12.0, 19.0), rpcs=1000)
+    assert cause_after(run) == "lab"
+    assert run.overload.startswith("server 0 sent server 1 1000 RPCs in 20.0 s")
+    assert cause_after(failed_trial((12.0, 19.0), rpcs=1000, commands=200)) == "load"
+
+
+def test_table_counts_unjudged_trials_apart_from_failures() -> None:
+    passed = Record(nodeid="t.py::TestX2A", test="TestX2A", trial=0, seed=1, mode="real", outcome="passed")
+    failed = passed.changed(seed=2, outcome="failed", cause="lab", message="no leader", repeat="pytest --seed 2")
+    records = [passed, failed, *(failed.changed(seed=seed, cause="load") for seed in (3, 4))]
+    assert trials_table(records) == [
+        "test     failed  total  time (s)  RPCs  bytes  too busy",
+        "TestX2A       1      4         -     -      -         2",
+    ]
+    assert repeat_lines(records) == [
+        "TestX2A: no leader",
+        "    1 of 4 trials; seed 2",
+        "    repeat with: pytest --seed 2",
+        "the machine was too busy to judge 2 of 4 trials: use a smaller -n, close other programs, or add --sim",
+    ]
+
+
+PINGS = """
+from dataclasses import dataclass
+
+@dataclass
+class Reply:
+    pass
+
+class Raft:
+    def __init__(self, peers, me, persister, applyCh): self.peers = peers
+    def Ping(self, args, reply): pass
+    def GetState(self): return 0, not self.peers[0].Call("Raft.Ping", 1, Reply())
+    def Start(self, command): return -1, 0, False
+    def Kill(self): pass
+
+Make = Raft
+"""
+FAILS_WHILE_STANDING_STILL = """
+import contextlib, math, pytest
+from labrun.trials import busy_machine, real_time
+pytestmark = getattr(pytest.mark, "2A")
+real_time.noted_standstills = lambda: contextlib.nullcontext([(0.0, math.inf)])
+busy_machine.MIN_LOST["lab"] = 0.0
+
+def TestFails2A(make_config):
+    with make_config(1) as cfg:
+        cfg.GetState(0)
+        cfg.fail("no leader")
+"""
+
+
+def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
+    lab.solution(PINGS, "mine.py")
+    result = lab.run_quick("--raft=mine.py", source=FAILS_WHILE_STANDING_STILL)
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result.stdout.fnmatch_lines(
+        [
+            "    the machine was too busy to judge; the test ended with: no leader",
+            "    likely cause: the machine did not let the test run for *: use a smaller -n, *--sim",
+        ],
+        consecutive=True,
+    )
