@@ -1,11 +1,9 @@
 """Find a loop of the solution that never waits, and so uses all processor time and keeps other threads from running.
 
-On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at the stack of a thread
-only while this thread keeps computing. A correct thread is then nearly always found in a call that waits, because
-another thread can only interrupt it after it has computed for 5 ms.
-
-The sampler counts its own pauses instead of reading a clock. On a busy machine a loop gets less processor time in a
-second, but the pauses are longer, too.
+On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at stacks only while the
+same threads keep using most of the process's time; a correct Raft waits, or spreads its work over many threads.
+A correct thread that is sampled is nearly always found in a call that waits, because another thread can only interrupt
+it after it has computed for 5 ms.
 """
 
 from __future__ import annotations
@@ -30,8 +28,10 @@ from labsim.scheduler.spin_watchdog import in_debugger
 from raft._harness.frames import copy_frames
 
 INTERVAL = 0.05  # s of a pause between two samples
-PERIOD = 4  # pauses between two readings of the threads' processor times
-MIN_SHARE = 0.1  # of a core that a thread must have used in each of the last two periods, to be sampled
+PERIOD = 6  # pauses between two readings of the threads' processor times
+# The share of a core from which a thread counts as computing. It is small, as other programs may use most of the
+# machine. Only Linux tells the time of each thread; elsewhere, each is charged with the time of the whole process.
+MIN_SHARE = 0.01 if sys.platform == "linux" else 0.25
 MIN_SAMPLES = 10  # that have found a thread in the same loop, and never waiting in between
 MIN_COMPUTING = 3  # of these samples that have found it computing; the others found it at a lock
 
@@ -111,25 +111,32 @@ class _Streak:
 
 
 class _Usage:
-    """The processor time of all threads, from period to period."""
+    """The processor time of the process and of its threads, from period to period."""
 
     def __init__(self) -> None:
-        self._used: dict[threading.Thread, float] = {}  # s until the last period ended
+        self._total = time.process_time()  # s until the last period ended
+        self._used: dict[threading.Thread, float] = {}  # in the same way
         self._computing: set[threading.Thread] = set()  # in the last period
 
     def computing_threads(self) -> list[int | None]:
-        """End a period. Return the idents of the other threads that have computed in it, and in the one before."""
+        """End a period. Return the idents of the threads that have computed in it and in the one before.
+
+        Return none if they have used less than half of the process's time in this period.
+        """
+        total = time.process_time()
         used = {t: _processor_time(t) for t in threading.enumerate() if t is not threading.current_thread()}
-        before, computed_before = self._used or used, self._computing
-        self._used = used
-        self._computing = {t for t in used if used[t] - before.get(t, 0.0) >= MIN_SHARE * PERIOD * INTERVAL}
-        return [thread.ident for thread in self._computing & computed_before]
+        spent = {t: used[t] - (self._used or used).get(t, 0.0) for t in used}
+        computing = {t for t in spent if spent[t] >= MIN_SHARE * PERIOD * INTERVAL}
+        steady = computing & self._computing
+        dominate = sum(spent[t] for t in steady) >= (total - self._total) / 2
+        self._total, self._used, self._computing = total, used, computing
+        return [thread.ident for thread in steady] if dominate else []
 
 
 def _processor_time(thread: threading.Thread) -> float:
-    """The seconds for which a thread has computed. Only Linux tells them; elsewhere, a fifth of the process's time."""
+    """The seconds for which a thread has computed."""
     if sys.platform != "linux":
-        return time.process_time() / 5
+        return time.process_time()
     number = os.getpid() if thread is threading.main_thread() else thread.native_id  # a fork outdates `native_id`
     try:
         # Linux's id for the clock of a thread. time.pthread_getcpuclockid can crash if the thread has just ended.
@@ -163,7 +170,7 @@ class BusyLoopSampler:
             for _ in range(PERIOD):
                 if self.found or self._over.wait(INTERVAL):
                     return
-                self.sample(copy_frames(suspects, with_locals=False))
+                self.sample(copy_frames([*suspects, *self._streaks], with_locals=False))
 
     def sample(self, frames: dict[int, FrameType]) -> None:
         """Count one sample of the innermost frames of some threads."""

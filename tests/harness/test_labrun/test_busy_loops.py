@@ -8,6 +8,7 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -66,13 +67,14 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
     assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
 
 
-def test_only_a_thread_that_keeps_computing_is_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_a_thread_that_keeps_using_most_of_the_time_is_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
     me, period = threading.current_thread(), busy_loops.PERIOD * busy_loops.INTERVAL
-    used = 100.0  # before the trial
+    used = total = 100.0  # before the trial
     monkeypatch.setattr(busy_loops, "_processor_time", lambda thread: used if thread is me else 0.0)
+    monkeypatch.setattr(busy_loops, "time", SimpleNamespace(process_time=lambda: total))
     usage, sampled = busy_loops._Usage(), []
-    for share in (0, 1, 0.02, 0.5, 0.5, 0.02):
-        used += share * period
+    for mine, others in [(0, 0), (1, 0), (0.005, 0), (0.3, 0.1), (0.3, 0.1), (0.3, 0.6)]:  # shares of a core
+        used, total = used + mine * period, total + (mine + others) * period
         with ThreadPoolExecutor() as sampler:
             sampled.append(sampler.submit(usage.computing_threads).result())
     assert sampled == [[], [], [], [], [me.ident], []]
