@@ -132,6 +132,9 @@ class Trial:
         self.self_deadlocks: list[SelfDeadlock] = []  # in the solution, at the time when the test failed
         self.failure: LabFailure | None = None  # the first failure that was found in the background
         self.failed = threading.Event()
+        self.wrap_raft: Callable[[Raft], Raft] = lambda rf: rf  # applied to each Raft that the test may call
+        self.abandoned: threading.Thread | None = None  # the test's thread, if another one cleans up in its place
+        self.clean_up: Callable[[BaseException], None] = lambda e: None  # does what the exception would do there
 
     def fail_later(self, failure: LabFailure) -> None:
         """Keep a failure that was found in another thread. The next method of Config raises the first such failure."""
@@ -208,6 +211,7 @@ class Config:
 
         self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
         self._observer.began_trial(n)
+        trial.clean_up = lambda e: self.cleanup()
         try:
             self.setunreliable(unreliable)
             self.net.LongDelays(self._long_delays)
@@ -220,11 +224,14 @@ class Config:
             raise
 
     def __enter__(self) -> Self:
+        self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, e: BaseException | None, tb: types.TracebackType | None
     ) -> None:
+        if self._is_abandoned():
+            return
         if e is not None:
             if isinstance(e, KeyboardInterrupt):
                 self._observer.noted("interrupted by Ctrl-C")
@@ -238,6 +245,9 @@ class Config:
             self.check()
             if not self._passed:
                 self.checkTimeout()
+
+    def _is_abandoned(self) -> bool:
+        return self._trial.abandoned is not None and self._trial.abandoned is threading.current_thread()
 
     def __repr__(self) -> str:
         return f"<Config of {self.n} servers, connected {self.connected}, at {self.seconds():.2f} s>"
@@ -385,7 +395,7 @@ class Config:
 
     def _keep_raft(self, i: int, incarnation: int, rf: Raft) -> Raft:
         """Let the test use a Raft, and the observer follow it."""
-        observed = cast(Raft, _ObservedRaft(rf, i, incarnation, self._observer))
+        observed = cast(Raft, _ObservedRaft(self._trial.wrap_raft(rf), i, incarnation, self._observer))
         with self._mu:
             self.rafts[i] = observed
         return observed
@@ -461,7 +471,7 @@ class Config:
 
     def cleanup(self) -> None:
         """Kill all Rafts, end the network, and end the test's threads. Failures are kept, not raised."""
-        if self._finished:
+        if self._finished or self._is_abandoned():
             return
         self._finished = True
         self._observer.ended_trial()

@@ -39,6 +39,9 @@ class RealTrial(TrialRun):
 
     _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
 
+    def __post_init__(self) -> None:
+        self._watchdog = Watchdog(self.file)
+
     def run(self, test: Callable[[Callable[..., Config]], object]) -> None:
         """Call the test function with a `make_config`. Raises what the function raises, or TooBusy."""
         harness = Snapshot(map(importlib.import_module, self.harness))
@@ -48,12 +51,11 @@ class RealTrial(TrialRun):
             blamed_on_busy_machine(self),
             own_logging(),
             self._context,
-            Watchdog(self.solution, self.file, lambda: self.trial),
             noted_standstills() as self.standstills,
             BusyLoopSampler(self._is_solution_file) as sampler,
         ):
             try:
-                test(self.make_config)
+                self._watchdog.run(lambda: test(self.make_config))
                 check_unchanged(harness)
             finally:
                 harness.restore()
@@ -77,5 +79,6 @@ class RealTrial(TrialRun):
             lambda what: self._context.enter_context(load.loaded(what)), importlib.import_module, out, journal
         )
         self.journal = journal
+        self._watchdog.watch(trial)
         config: Config = trial.make_config(*args, **kwargs)
         return config

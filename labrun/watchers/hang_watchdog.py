@@ -1,4 +1,4 @@
-"""Fail a test when a call into the solution does not return: GetState, Start, Snapshot or Make.
+"""Fail a test when a call into the solution does not return, such as GetState, Start, Snapshot or Make.
 
 In Go such a test hangs for ever. Here it fails after PATIENCE seconds, and the message says which call hangs, at which
 line, and which thread holds the lock that it waits for.
@@ -7,16 +7,16 @@ This module watches trials on real threads. In virtual time the simulated world 
 (labsim.scheduler.hang_detector), with isolated servers the judge (labrun.isolated), and for Kill the harness
 (raft.config).
 
-The watchdog counts its looks at the threads, one a second, instead of reading a clock. On a busy machine it looks less
-often, so a correct Raft does not fail there. The time at a debugger's prompt does not count.
+The watchdog counts its looks at the open calls, one a second, instead of reading a clock. On a busy machine it looks
+less often, so a correct Raft does not fail there. It reads the threads' stacks only while a call is overdue. From then
+on, the time at a debugger's prompt does not count.
 
-A signal interrupts the test if it is inside the call, or waits for a thread with `join`. Without signals, or outside of
-the main thread, the test fails at its next call of the harness.
+The test is interrupted if it is inside the call, or waits for a thread with `join`. Otherwise it fails at its next call
+of the harness.
 """
 
 from __future__ import annotations
 
-import signal
 import sys
 import threading
 import traceback
@@ -24,13 +24,13 @@ from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 from types import FrameType
-from typing import Any
 
 import raft._harness.services
 import raft._harness.without_kill
 import raft.config
 from labrun.solution.locate import Solution
-from labsim.scheduler.hang_detector import Patience
+from labrun.watchers.interruption import make_interruptible
+from labrun.watchers.open_calls import Call, OpenCalls
 from labsim.scheduler.spin_watchdog import in_debugger
 from labsim.scheduler.thread_dump import is_library
 from raft._harness.thread_report import describe_hang
@@ -40,9 +40,9 @@ from raft.config import LabFailure, Trial
 __tracebackhide__ = True
 
 PATIENCE = 10.0  # s
-INTERVAL = 1.0  # s between two looks at the threads
-
-SIGNAL: Any = getattr(signal, "SIGURG", None) if hasattr(signal, "pthread_kill") else None  # as in Go's runtime
+INTERVAL = 1.0  # s between two looks
+OVERDUE = 0.3  # the share of PATIENCE after which a call is overdue
+FACTORIES = {"make": "Make", "start": "StartKVServer"}  # a Trial's attributes, and the solution's names for them
 
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
@@ -69,68 +69,67 @@ def hanging_call(function: str, threads: str) -> LabFailure:
 
 
 class Watchdog:
-    """Watches the calls of a trial on real threads, in a `with` block.
+    """Runs a test of the file `test` on real threads, and watches the calls of its trials."""
 
-    `trial` returns None until the test creates its servers.
-    """
-
-    def __init__(self, solution: Solution, test: Path, trial: Callable[[], Trial | None]) -> None:
-        self._is_call = calls_into(solution, test)
+    def __init__(self, test: Path) -> None:
         self._test = str(test)
-        self._trial = trial
-        self._has_signal = SIGNAL is not None and threading.current_thread() is threading.main_thread()
-        self._calls: dict[int, Patience] = {}
+        self._trials: list[Trial] = []
+        self._calls = OpenCalls()
         self._failure: LabFailure | None = None
-        self._hanging: set[FrameType] = set()
-        self._before = set(threading.enumerate())
-        self._over = threading.Event()
-        self._thread = threading.Thread(target=self._watch, name="lab watchdog", daemon=True)
 
-    def __enter__(self) -> None:
-        self._handler = signal.signal(SIGNAL, self._interrupt) if self._has_signal else None
-        self._thread.start()
+    def watch(self, trial: Trial) -> None:
+        """Watch the calls of a trial that has not started its servers yet."""
+        for attribute, function in FACTORIES.items():
+            if hasattr(trial, attribute):
+                setattr(trial, attribute, self._calls.wrap_function(function, getattr(trial, attribute)))
+        trial.wrap_raft = self._calls.wrap_raft
+        self._trials.append(trial)
 
-    def __exit__(self, *error: object) -> None:
-        self._over.set()
-        self._thread.join()
-        if self._has_signal:
-            signal.signal(SIGNAL, self._handler)
+    def run(self, test: Callable[[], object]) -> None:
+        """Call the test. Raises what the test raises, and LabFailure if a call hangs."""
+        runner = make_interruptible(self._raise_if_stuck, self._trials.copy)
+        others = set(threading.enumerate())
+        over = threading.Event()
 
-    def _watch(self) -> None:
-        time = 0.0
-        while not self._over.wait(INTERVAL):
-            frames = sys._current_frames()
-            if not any(map(in_debugger, frames.values())):
-                time += INTERVAL
-                self._look(frames, time)
-            del frames
+        def watch() -> None:
+            while not over.wait(INTERVAL):
+                self._count_time()
+                if hanging := self._hanging():
+                    self._fail(hanging[0], others)
+                    runner.interrupt()
 
-    def _look(self, frames: dict[int, FrameType], now: float) -> None:
-        trial = self._trial()
-        self._hanging = set()
-        for ident, frame in frames.items():
-            patience = self._calls.get(ident) or Patience(PATIENCE, self._is_call)
-            call = patience.look(frame, now)
-            self._calls[ident] = patience
-            if call is None or trial is None:
-                continue
-            self._hanging.add(call)
-            if self._failure is None:
-                self._failure = hanging_call(call.f_code.co_name, self._where(ident))
+        thread = threading.Thread(target=watch, name="lab watchdog", daemon=True)
+        thread.start()
+        try:
+            runner.run(test)
+        finally:
+            over.set()
+            thread.join()
+            self._trials, self._failure = [], None  # pytest keeps this object
+
+    def _count_time(self) -> None:
+        calls = self._calls.now()
+        is_overdue = any(call.seconds >= OVERDUE * PATIENCE for call in calls)
+        if not (is_overdue and any(map(in_debugger, sys._current_frames().values()))):
+            for call in calls:
+                call.seconds += INTERVAL
+
+    def _hanging(self) -> list[Call]:
+        return [call for call in self._calls.now() if call.seconds > PATIENCE]  # the first look may come at once
+
+    def _fail(self, call: Call, others: set[threading.Thread]) -> None:
+        """Fail the test, once. The threads in `others` do not belong to it."""
+        if self._failure is None:
+            threads = [t for t in threading.enumerate() if t.ident == call.thread or t not in others]
+            self._failure = hanging_call(call.function, describe_hang(call.thread, Stacks(threads).busy()))
+            for trial in self._trials:
                 trial.fail_later(self._failure)
-        for ident in self._calls.keys() - frames.keys():
-            del self._calls[ident]
-        if sys.platform != "win32" and self._hanging and self._has_signal:
-            signal.pthread_kill(threading.main_thread().ident or 0, SIGNAL)
 
-    def _where(self, ident: int) -> str:
-        threads = [t for t in threading.enumerate() if t.ident == ident or t not in self._before]
-        return describe_hang(ident, Stacks(threads).busy())
-
-    def _interrupt(self, number: int, frame: FrameType | None) -> None:
-        """Raise the failure in the main thread, if it is still inside a hanging call, or waits in the test."""
-        frames = [frame for frame, _ in traceback.walk_stack(frame)]
-        files = (frame.f_code.co_filename for frame in frames)
+    def _raise_if_stuck(self, thread: int, frame: FrameType | None) -> None:
+        """Raise the failure if the test's thread is still inside a hanging call, or waits in the test."""
+        if self._failure is None or frame is None:
+            return
+        files = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(frame))
         waits_in = next((file for file in files if not is_library(file)), "")
-        if self._failure is not None and (waits_in == self._test or not self._hanging.isdisjoint(frames)):
+        if waits_in == self._test or any(call.thread == thread for call in self._hanging()):
             raise self._failure

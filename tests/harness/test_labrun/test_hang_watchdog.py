@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import itertools
 import runpy
+import signal
+import sys
 import threading
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
@@ -20,11 +23,14 @@ SOLUTION = """
 import threading, time
 from raft.api import ApplyMsg
 
+RAFTS = []
+
 class Raft:
     def __init__(self, me, applyCh):
         self.me, self.applyCh = me, applyCh
         self.mu = threading.Lock()
         self.over = threading.Event()
+        RAFTS.append(self)
     def hold(self):
         with self.mu:
             self.over.wait()
@@ -50,17 +56,39 @@ class Raft:
         self.over.set()
 
 def Make(peers, me, persister, applyCh):
+    while me == 1:
+        time.sleep(0.01)
     return Raft(me, applyCh)
 """
 
 LAB_TESTS = """
-import threading
+import _thread, signal, threading
 from labrun import hang_watchdog
 
 def hangs(make_config):
     with make_config(1) as cfg:
         cfg.rafts[0].Start("hold")
         cfg.GetState(0)
+
+def calls_own_method(make_config):
+    with make_config(1) as cfg:
+        cfg.rafts[0].hold()
+
+def makes_second_server(make_config):
+    with make_config(2) as cfg:
+        cfg.end()
+
+def is_interrupted(make_config):
+    with make_config(1) as cfg:
+        cfg.rafts[0].Start("hold")
+        if threading.current_thread() is threading.main_thread():
+            threading.Timer(0.05, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
+        else:
+            threading.Timer(0.05, _thread.interrupt_main).start()
+        cfg.GetState(0)
+
+def sets_signal_handler(make_config):
+    signal.signal(signal.SIGINT, signal.getsignal(signal.SIGINT))
 
 def joins(make_config):
     with make_config(1) as cfg:
@@ -98,13 +126,25 @@ def waits_for_somebody_who_thinks(make_config):
 
 def calls_often(make_config):
     with make_config(1) as cfg:
-        for _ in range(200):
+        for _ in range(100):
             cfg.GetState(0)
             cfg.sleep(0.005)
         cfg.end()
 """
 
 Run = Callable[[str], None]
+
+needs_signals = pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot send a signal to a thread")
+
+
+@pytest.fixture(params=[pytest.param("signal", marks=needs_signals), "own thread"])
+def _each_way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run a test in both ways of labrun.watchers.interruption."""
+    if request.param == "own thread":
+        monkeypatch.delattr(signal, "pthread_kill", raising=False)
+
+
+each_way = pytest.mark.usefixtures("_each_way")
 
 
 @pytest.fixture
@@ -124,6 +164,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     return run
 
 
+@each_way
 def test_hanging_getstate_fails_and_names_lock_holder(run: Run) -> None:
     with pytest.raises(LabFailure) as caught:
         run("hangs")
@@ -132,8 +173,40 @@ def test_hanging_getstate_fails_and_names_lock_holder(run: Run) -> None:
     facts = str(caught.value)
     assert "MainThread: in Raft.GetState, " in facts
     assert "waiting for mu of server 0, held by server 0 hold (in Raft.hold, " in facts
+    assert {"hangs", "GetState"} <= {frame.f_code.co_name for frame, _ in traceback.walk_tb(caught.tb)}
 
 
+@each_way
+@pytest.mark.parametrize(("test", "function"), [("makes_second_server", "Make"), ("calls_own_method", "hold")])
+def test_hanging_call_leaves_no_server_and_no_thread(run: Run, test: str, function: str) -> None:
+    threads, excepthook = set(threading.enumerate()), threading.excepthook
+    with pytest.raises(LabFailure, match=f"{function} has not returned for") as caught:
+        run(test)
+    (rf,) = next(entry.frame.f_globals["RAFTS"] for entry in caught.traceback if entry.name == function)
+    assert rf.over.is_set()
+    assert threading.excepthook is excepthook
+    for thread in set(threading.enumerate()) - threads:
+        thread.join()
+
+
+@each_way
+def test_ctrl_c_ends_a_hanging_call(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(hang_watchdog, "PATIENCE", 1000.0)
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt) as caught:
+            run("is_interrupted")
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert "is_interrupted" in [entry.name for entry in caught.traceback]
+
+
+@needs_signals
+def test_test_stays_in_the_main_thread_where_signals_exist(run: Run) -> None:
+    run("sets_signal_handler")
+
+
+@each_way
 def test_hanging_start_in_another_thread_fails(run: Run) -> None:
     with pytest.raises(LabFailure, match="Start has not returned for"):
         run("joins")
@@ -156,8 +229,12 @@ def test_hanging_start_of_a_crashed_server_fails(run: Run) -> None:
         run("crashes_during_start")
 
 
-def test_many_short_calls_do_not_fail(run: Run) -> None:
+def test_many_short_calls_neither_fail_nor_have_their_stacks_read(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    looked_at: list[FrameType] = []
+    monkeypatch.setattr(hang_watchdog, "PATIENCE", 1.0)
+    monkeypatch.setattr(hang_watchdog, "in_debugger", looked_at.append)
     run("calls_often")
+    assert not looked_at
 
 
 def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
