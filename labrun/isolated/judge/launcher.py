@@ -133,7 +133,11 @@ class _ForkServer:
 
     def _ask(self, command: bytes, value: int, files: tuple[int, ...] = (), more: bytes = b"") -> tuple[bool, int]:
         number = next(self._numbers)
-        socket.send_fds(self._socket, [COMMAND.pack(number, command, value)], files)
+        message = COMMAND.pack(number, command, value)
+        if files:
+            socket.send_fds(self._socket, [message], files)
+        else:  # CPython's own tests do not send an empty list of files on macOS
+            self._socket.sendall(message)
         self._socket.sendall(more)
         while answer := self._socket.recv(ANSWER.size, socket.MSG_WAITALL):
             answered, ended, status = ANSWER.unpack(answer)
