@@ -287,7 +287,7 @@ def _count_warnings(warnings: list[tuple[str, ...]]) -> dict[str, int]:
     return Counter(kinds[kind] for of_trial in warnings for kind in dict.fromkeys(map(without_numbers, of_trial)))
 
 
-_TEST_PATH = re.compile(r"^pytest ('[^']*'|[^-'\s]\S*) ")
+_TEST_PATH = re.compile(r"""^pytest ('[^']*'|"[^"]*"|[^-'"\s]\S*) """)
 """Matches `pytest PATH` in a command that repeats a trial of a test written by the course.
 
 Students need no PATH: their copy of the lab has this test in its folder `tests`, where pytest finds it.

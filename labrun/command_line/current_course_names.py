@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-import shlex
 
 import pytest
 
+from labrun import shell
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import PARTS, SERVICE_PARTS
@@ -62,6 +62,6 @@ def _advice(config: pytest.Config) -> str:
         selection = [*(["-m", markexpr] if markexpr else []), "-k", _translate(config.option.keyword)]
     else:
         selection = ["-m", markexpr or _translate(" or ".join(parts))]
-    command = shlex.join(["pytest", *selection, *words_of(config, "--raft"), *words_of(config, "--sim")])
+    command = shell.join(["pytest", *selection, *words_of(config, "--raft"), *words_of(config, "--sim")])
     subjects = ", ".join(PARTS[CURRENT_PARTS[part]] for part in parts)
     return f"For MIT's current {' and '.join(parts)} ({subjects}), run: {command}"

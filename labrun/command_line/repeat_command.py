@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import os
-import shlex
-import sys
 from pathlib import Path
 
 import pytest
 
-from labrun import TESTS
+from labrun import TESTS, shell
 from labrun.command_line.options import words_of
 from labrun.command_line.settings import Settings, get_settings
 from labrun.record import NodeId
@@ -25,7 +23,7 @@ def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file
     """
     words = ["pytest"]
     if config.args_source is config.ArgsSource.ARGS and not settings.hunt and not file.is_relative_to(TESTS):
-        words += [os.path.relpath(file, config.invocation_params.dir)]
+        words += [_relative_path(file, config.invocation_params.dir)]
     if node.part:
         words += ["-m", node.part]
     words += ["--hunt", settings.hunt.word] if settings.hunt else ["-k", node.test]
@@ -39,7 +37,12 @@ def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file
     if config.getini("trials") not in ("", "1") and not settings.hunt:
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(node.trial))]
-    return shlex.join(words) if sys.platform != "win32" else " ".join(f'"{w}"' if " " in w else w for w in words)
+    return shell.join(words)
+
+
+def _relative_path(file: Path, folder: Path) -> str:
+    """The path from a folder to a file; on Windows there is none between two drives."""
+    return os.path.relpath(file, folder) if file.drive.lower() == folder.drive.lower() else str(file)
 
 
 def name_solution(config: pytest.Config, raft: str, service: str | None = None) -> None:

@@ -22,7 +22,7 @@ def config_of(pytester: pytest.Pytester, command: str) -> pytest.Config:
     ("command", "advice"),
     [
         ("-m 3C", "3C (persistence), run: pytest -m 2C"),
-        ("-m '3C or 3D' --sim", "3C and 3D (persistence, log compaction), run: pytest -m '2C or 2D' --sim"),
+        ("-m '3C or 3D' --sim", '3C and 3D (persistence, log compaction), run: pytest -m "2C or 2D" --sim'),
         ("-k TestReElection3A", "3A (leader election), run: pytest -k TestReElection2A"),
         ("-m 3B -k BasicAgree --raft my.py", "3B (log replication), run: pytest -m 2B -k BasicAgree --raft my.py"),
         ("-k 3d", "3D (log compaction), run: pytest -k 2D"),
