@@ -27,7 +27,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import ALL_PARTS, FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
 from labrun.items import interrupted_trials
-from labrun.items.refused_by_graders import warn_of_refused_classes
+from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
 from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
@@ -251,17 +251,11 @@ class LabTestRunner(ItemRunner):
             self.warn(warning)
         if self.execution.busy_loop:
             self.warn(shown(self.execution.busy_loop.message))
-        if self.settings.trials == 1:
-            if any(line.strip().startswith(LAB_WARNING) for line in self.lines):
-                for cause in self.likely_causes():
-                    self.print_line(f"    likely cause: {cause}")
-            if self.execution.journal is not None and not (self.settings.isolate or self.settings.sim_check):
-                warn_of_refused_classes(self.item, self.execution.journal, self._run_isolated)
-
-    def _run_isolated(self) -> None:
-        """Run the test again as graders do, in virtual time, and print nothing. Raises what the test raises."""
-        with no_output():
-            self._run_test(self._make_execution(replace(self.settings, sim=True, isolate=True), lambda line: None))
+        if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
+            for cause in self.likely_causes():
+                self.print_line(f"    likely cause: {cause}")
+        if not self.settings.isolate:
+            warn_of_grading(self.item, self.execution)
 
     def _run_test(self, execution: RealTrial | VirtualTrial) -> None:
         test = self.item.obj

@@ -1,40 +1,96 @@
-"""Warn that "graders will refuse this solution" if it passes only because its servers share a process.
+"""Warn of what works only because the servers share a process. Graders run each server in a process of its own.
 
-Graders run isolated servers, which may refuse a message class that is not in a module, such as one that a function
-creates. So a test that has passed runs again with isolated servers, once for each name of such a class.
+Neither check starts a process, so both also work on Windows, which has no --isolate.
 """
 
 from __future__ import annotations
 
+import contextlib
+import random
 import sys
-from collections.abc import Callable
+from collections.abc import Iterator
 
 import pytest
 
-from labrun.isolated.server.local_classes import REMEDY
-from labrun.record import message_of
+from labrun import HARNESS, HOME, LAB
+from labrun.isolated.server.local_classes import all_classes, describe_missing_class, find_class
+from labrun.solution.load import importable
+from labrun.solution.locate import Solution
+from labrun.solution.shared_state import shared
+from labrun.trials.simulated_world import STATELESS, load_solution
+from labrun.trials.trial_run import TrialRun
+from labrun.trials.virtual_time import no_output
+from labrun.watchers.refused_calls import replaced
+from labsim import World
 from labwatch.journal import Journal, Sent
 
-CHECKED_CLASSES = pytest.StashKey[set[str]]()  # names of message classes for which a test ran with isolated servers
+START_UP = 0.05  # s in which a new server's threads create their classes; no election begins so early
+
+CHECKED_CLASSES = pytest.StashKey[set[str]]()  # the names of message classes
+CHECKED_SOLUTIONS = pytest.StashKey[set[Solution]]()
 
 
-def warn_of_refused_classes(item: pytest.Item, journal: Journal, run_isolated: Callable[[], None]) -> None:
-    """Check the message classes in the journal of a passed test. `run_isolated` runs the test with isolated servers."""
-    requests = [event.request for event in journal.events if isinstance(event, Sent)]
-    classes = {cls for request in requests for cls in (request.args_type, request.reply_type)}
-    names = {cls.__qualname__ for cls in classes if not _is_in_module(cls)}
-    checked = item.config.stash.setdefault(CHECKED_CLASSES, set())
-    if names <= checked or sys.platform == "win32":  # Windows has no isolated servers
+def warn_of_grading(item: pytest.Item, run: TrialRun) -> None:
+    """Check a trial that has passed in one process. A run warns of each finding once."""
+    stash = item.config.stash
+    for warning in (
+        *_refused_classes(run, stash.setdefault(CHECKED_CLASSES, set())),
+        *_shared_variables(run, stash.setdefault(CHECKED_SOLUTIONS, set())),
+    ):
+        item.warn(pytest.PytestWarning(warning))
+
+
+def _shared_variables(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
+    for solution in (run.solution, run.service):
+        if solution is not None and solution not in checked:
+            checked.add(solution)
+            for line in shared(solution, only_used=True):
+                yield f"all servers share this variable here, but in grading each has its own: {line}"
+
+
+def _refused_classes(run: TrialRun, checked: set[str]) -> Iterator[str]:
+    if run.journal is None or run.trial is None or run.trial.figures is None:
         return
-    checked |= names
-    try:
-        run_isolated()
-    except Exception as e:
-        message = message_of(e)
-        if REMEDY in message:
-            item.warn(pytest.PytestWarning(f"graders will refuse this solution: {message}"))
+    for sent, cls in _classes_outside_modules(run.journal):
+        if cls.__qualname__ not in checked:
+            checked.add(cls.__qualname__)
+            if _receiver_lacks(cls, run.solution, sent.to, run.trial.figures.servers):
+                message = describe_missing_class(sent.request.method, cls.__module__, cls.__qualname__, sent.to)
+                yield f"graders will refuse this solution: {message}"
+                return  # the remedy is the same for all classes
+
+
+def _classes_outside_modules(journal: Journal) -> Iterator[tuple[Sent, type]]:
+    for event in journal.events:
+        if isinstance(event, Sent):
+            classes = event.request.args_type, event.request.reply_type
+            yield from ((event, cls) for cls in classes if not _is_in_module(cls))
 
 
 def _is_in_module(cls: type) -> bool:
     """Whether the module in which a dataclass was defined has it under its name."""
     return getattr(vars(cls).get("__init__"), "__globals__", {}).get(cls.__name__) is cls
+
+
+def _receiver_lacks(cls: type, solution: Solution, me: int, servers: int) -> bool:
+    """Start server `me` alone in a simulated world, and search the class there as its own process would."""
+    world = World("receiver", fresh=[*LAB, solution.root, *solution.folders], keep=HARNESS, stateless=STATELESS)
+    of_others = set(all_classes())
+
+    def start_and_search() -> bool:
+        labrpc, api, persister, time = map(world.import_module, ("labrpc", "raft.api", "raft.persister", "time"))
+        network = labrpc.MakeNetwork(random.Random(0))
+        peers = [network.MakeEnd(i) for i in range(servers)]
+        load_solution(world, solution).Make(peers, me, persister.Persister(), api.ApplyCh())
+        time.sleep(START_UP)
+        return find_class(world.import_module, cls.__module__, cls.__qualname__, ignore=of_others) is None
+
+    with (
+        replaced(sys, "path", [str(HOME), *sys.path]),
+        no_output(),
+        importable(solution),
+        world,
+        contextlib.suppress(Exception),  # a solution that cannot run in virtual time gets no warning
+    ):
+        return world.run(start_and_search)
+    return False

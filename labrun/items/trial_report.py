@@ -7,7 +7,6 @@ controlling process.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from labrun import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
@@ -170,8 +170,8 @@ class TrialReport:
         """The sections of a failure's report, in the order in which pytest prints them. Some may be empty."""
         record = self._record
         picture = (report_folder(self._config) or Path()) / record.picture if record.picture else ""
-        shared_state = shared(self._settings.solution) if self._settings.isolate else []
-        run_scenario = shlex.join(["pytest", "test_scenario.py", *self._settings.repeatable])
+        shared_state = shared(self._settings.solution, only_used=not self._settings.isolate)
+        run_scenario = shell.join(["pytest", "test_scenario.py", *self._settings.repeatable])
         return [
             (f"save this as test_scenario.py, and run: {run_scenario}", record.story),  # only after a hunt
             ("the test so far", "\n".join(self._events())),

@@ -3,11 +3,15 @@
 `shared` reads the source and runs nothing. It names globals of modules and attributes of classes that a function
 certainly changes, and default arguments that can change. All servers certainly share these objects. It misses some ways
 to change them. Whether each server was meant to have its own is for the reader to decide.
+
+Many shared variables are harmless: a counter that is only printed, a default `[]` that stays empty. A variable is
+*used* if its changes may affect a server. Only these are worth naming while nothing suggests that sharing matters.
 """
 
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -20,24 +24,30 @@ CHANGING = frozenset(
     {"append", "appendleft", "add", "update", "extend", "insert", "remove", "discard", "pop", "popleft", "popitem"}
     | {"clear", "setdefault", "sort", "reverse"}
 )
+OUTPUT = re.compile(r"print|debug|trace|^_*(d?log|dbg|info|warn(ing)?|error|write)$", re.IGNORECASE)  # functions
 Function = ast.FunctionDef | ast.AsyncFunctionDef
-Named = tuple[int, str]  # a line, and what is shared there
 
 
-def shared(solution: Solution) -> list[str]:
+class _Shared(NamedTuple):
+    line: int
+    description: str
+    is_used: bool
+
+
+def shared(solution: Solution, *, only_used: bool = False) -> list[str]:
     """Lines such as "raft.py:7: the global votes, changed in Raft.RequestVote (line 80)", at most five."""
-    files = sorted(solution.root.rglob("*.py")) if solution.package else [solution.file]
     found: list[str] = []
-    for file in files:
+    for file in solution.likely_files():
         try:
             module = ast.parse(file.read_bytes())
         except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
             continue  # it has failed to load, and said so
-        found += [f"{shown(file.name)}:{line}: {what}" for line, what in sorted(_in_module(module).values())]
+        variables = [v for v in sorted(_in_module(module).values()) if v.is_used or not only_used]
+        found += [f"{shown(file.name)}:{v.line}: {v.description}" for v in variables]
     return found[:MOST]
 
 
-def _in_module(module: ast.Module) -> dict[str, Named]:
+def _in_module(module: ast.Module) -> dict[str, _Shared]:
     """The state that servers share, by name, with one place where it is changed."""
     classes = [node for node in module.body if isinstance(node, ast.ClassDef)]
     values = _assigned(module.body, "")  # of the globals and of the attributes of classes
@@ -47,14 +57,17 @@ def _in_module(module: ast.Module) -> dict[str, Named]:
     changes = [(change, where) for function, where in functions for change in _changes(function, where)]
     # A server that sets an attribute of `self` has its own from then on.
     own = {change.name for change, _ in changes if change.of_server and change.sets}
-    found: dict[str, Named] = {}
+    read = {name for function, _ in functions if not OUTPUT.search(function.name) for name in _reads(function)}
+    changed_in_place = {_last_name(change.name) for change, _ in changes if not change.sets}
+    found: dict[str, _Shared] = {}
     for function, where in functions:
-        found |= _defaults(function, where)
+        found |= _defaults(function, where, changed_in_place)
     for (name, line, sets, of_server), where in changes:
         if name in values and not (of_server and name in own) and (sets or _is_mutable(values[name])):
             is_global = "." not in name
             what = f"the global {name}, changed" if is_global else f"{name}, {'set' if sets else 'changed'}"
-            found.setdefault(name, (values[name].lineno, f"{what} in {where} (line {line})"))
+            description = f"{what} in {where} (line {line})"
+            found.setdefault(name, _Shared(values[name].lineno, description, _last_name(name) in read))
     return found
 
 
@@ -99,14 +112,65 @@ def _changes(function: Function, where: str) -> Iterator[_Change]:
                 yield _Change(f"{cls}.{name}", line, sets, owner == "self")
 
 
-def _defaults(function: Function, where: str) -> dict[str, Named]:
-    """The default arguments that all calls share."""
+def _reads(node: ast.AST) -> Iterator[str]:
+    """The variables and attributes that code reads, except to change them or to print them."""
+    match node:
+        case ast.Call(function) | ast.If(_, [ast.Expr(ast.Call(function))], []) if OUTPUT.search(_name_of(function)):
+            return  # print(x), or if x: print()
+        case ast.JoinedStr():
+            return
+        case ast.Expr(ast.Call(ast.Attribute(_, method), arguments)) if method in CHANGING:  # x.append(1)
+            children: list[ast.AST] = list(arguments)
+        case ast.Subscript(_, index, ast.Store() | ast.Del()):  # x[0] = 1
+            children = [index]
+        case ast.Assign([target], value):  # x[0] = x.get(0, 0) + 1
+            changed = _name_of(target.value if isinstance(target, ast.Subscript) else target)
+            is_update = not isinstance(value, (ast.Name, ast.Attribute))
+            yield from (name for name in _reads(value) if not (is_update and name == changed))
+            children = [target]
+        case _:
+            if isinstance(node, (ast.Name, ast.Attribute)) and isinstance(node.ctx, ast.Load):
+                yield _name_of(node)
+            children = list(ast.iter_child_nodes(node))
+    for child in children:
+        yield from _reads(child)
+
+
+def _name_of(node: ast.expr) -> str:
+    """The name of a variable or an attribute; "" for other expressions."""
+    return node.id if isinstance(node, ast.Name) else getattr(node, "attr", "")
+
+
+def _last_name(name: str) -> str:
+    return name.rpartition(".")[2]
+
+
+def _is_changed_in_place(argument: str, function: Function, changed_in_place: set[str]) -> bool:
+    """Whether a function changes its argument, or an attribute has the argument's name or value and is changed."""
+    names = {argument}
+    for node in ast.walk(function):
+        match node:
+            case ast.Assign([target], ast.Name(name)) | ast.AnnAssign(target, _, ast.Name(name)) if name == argument:
+                names.add(_name_of(target))
+            case ast.Subscript(ast.Name(name), ctx=ast.Store() | ast.Del()) if name == argument:
+                return True
+            case ast.Call(ast.Attribute(ast.Name(name), method)) if name == argument and method in CHANGING:
+                return True
+    return not names.isdisjoint(changed_in_place)
+
+
+def _defaults(function: Function, where: str, changed_in_place: set[str]) -> dict[str, _Shared]:
+    """The default arguments that all calls share. `changed_in_place` has the names of attributes and globals."""
     arguments = function.args
     positional = [*arguments.posonlyargs, *arguments.args]
     pairs = list(zip(positional[len(positional) - len(arguments.defaults) :], arguments.defaults, strict=True))
     pairs += [(arg, value) for arg, value in zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True) if value]
     return {
-        f"{where}({arg.arg})": (value.lineno, f"the default of {where}'s argument {arg.arg}, one object for all calls")
+        f"{where}({arg.arg})": _Shared(
+            value.lineno,
+            f"the default of {where}'s argument {arg.arg}, one object for all calls",
+            _is_changed_in_place(arg.arg, function, changed_in_place),
+        )
         for arg, value in pairs
         if _is_mutable(value)
     }
@@ -125,8 +189,7 @@ def _assigned(body: list[ast.stmt], prefix: str) -> dict[str, ast.expr]:
 
 def _is_mutable(value: ast.expr) -> bool:
     if isinstance(value, ast.Call):
-        name = value.func.id if isinstance(value.func, ast.Name) else getattr(value.func, "attr", "")
-        return name in MAKERS
+        return _name_of(value.func) in MAKERS
     if isinstance(value, ast.BinOp):  # [0] * 7
         return _is_mutable(value.left) or _is_mutable(value.right)
     return isinstance(value, (ast.List, ast.Dict, ast.Set, ast.ListComp, ast.DictComp, ast.SetComp))

@@ -1,7 +1,8 @@
-"""Create the message classes that a function defines anew in each call, such as `@dataclass class Args` in a method.
+"""Find the class of a received message in the receiver's process, by its module and name.
 
-The process that sends such a message has the class, and the one that receives it does not. Both run the same solution,
-so the receiver executes the class statement again, without its function.
+A function may define a message class anew in each call, such as `@dataclass class Args` in a method. The process that
+sends such a message has the class, and the one that receives it does not. Both run the same solution, so the receiver
+executes the class statement again, without its function.
 """
 
 from __future__ import annotations
@@ -10,11 +11,41 @@ import __future__
 import ast
 import contextlib
 import importlib.util
+import sys
+from collections.abc import Callable, Container, Iterator
+from operator import attrgetter
 from pathlib import Path
 from types import ModuleType
 
-REMEDY = "with a process for each server, define message classes at the top of a module"
-"""The end of the message for a class that the receiver can neither find nor create."""
+
+def find_class(
+    import_module: Callable[[str], ModuleType], module: str, qualname: str, ignore: Container[type] = ()
+) -> type | None:
+    """Find or create a class, or return None. The classes in `ignore` belong to other servers."""
+    with contextlib.suppress(ImportError, AttributeError):  # a class that a function creates may name a wrong module
+        found = attrgetter(qualname)(import_module(module))
+        if isinstance(found, type):
+            return found
+    for cls in reversed(list(all_classes())):  # the newest first
+        if (cls.__module__, cls.__qualname__) == (module, qualname) and cls not in ignore:
+            return cls
+    return create_local_class(sys.modules[module], qualname) if module in sys.modules else None
+
+
+def describe_missing_class(svc_meth: str, module: str, qualname: str, server: int) -> str:
+    """Return the message for a class that `find_class` has not found."""
+    return (
+        f"labrpc: {svc_meth} was called with an object of the class {qualname} of {module}, which server {server} "
+        "cannot find: with a process for each server, define message classes at the top of a module"
+    )
+
+
+def all_classes(base: type = object) -> Iterator[type]:
+    """Yield the classes of this process."""
+    subclasses: list[type] = type.__subclasses__(base)
+    for subclass in subclasses:
+        yield subclass
+        yield from all_classes(subclass)
 
 
 def create_local_class(module: ModuleType, qualname: str) -> type | None:

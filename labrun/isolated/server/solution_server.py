@@ -22,8 +22,7 @@ import threading
 import traceback
 import types
 import warnings
-from collections.abc import Callable, Iterator
-from operator import attrgetter
+from collections.abc import Callable
 from typing import Any, NoReturn, Protocol
 
 import msgspec
@@ -35,7 +34,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.attributes import copy_of
 from labrun.isolated.protocol.frames import box, look, unbox
 from labrun.isolated.protocol.message_schema import declare
-from labrun.isolated.server.local_classes import REMEDY, create_local_class
+from labrun.isolated.server.local_classes import describe_missing_class, find_class
 from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.locate import Solution
 from raft._harness.thread_report import describe_hang, describe_thread, list_threads
@@ -287,20 +286,10 @@ class SolutionServer:
         thread.name = name
 
     def _find_class(self, svc_meth: str, module: str, qualname: str) -> type:
-        # A class that a function has created may name a wrong module.
-        with contextlib.suppress(ImportError, AttributeError):
-            found = attrgetter(qualname)(self._import(module))
-            if isinstance(found, type):
-                return found
-        for cls in reversed(list(_subclasses(object))):  # the newest first
-            if (cls.__module__, cls.__qualname__) == (module, qualname):
-                return cls
-        if module in sys.modules and (created := create_local_class(sys.modules[module], qualname)):
-            return created
-        raise self._labrpc.LabrpcError(
-            f"labrpc: {svc_meth} was called with an object of the class {qualname} of {module}, which server "
-            f"{self._me} cannot find: {REMEDY}"
-        )
+        found = find_class(self._import, module, qualname)
+        if found is None:
+            raise self._labrpc.LabrpcError(describe_missing_class(svc_meth, module, qualname, self._me))
+        return found
 
     # --- what the judge reports for the solution ---
 
@@ -342,13 +331,6 @@ class SolutionServer:
         self._judge.send(
             wire.Complaint(shown(category.__name__, 200), shown(str(message)), shown(filename), lineno, *about)
         )
-
-
-def _subclasses(cls: type) -> Iterator[type]:
-    subclasses: list[type] = type.__subclasses__(cls)
-    for subclass in subclasses:
-        yield subclass
-        yield from _subclasses(subclass)
 
 
 def _stubs(
