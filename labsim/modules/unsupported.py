@@ -98,10 +98,11 @@ def refuse_real_use(scheduler: Scheduler) -> Iterator[None]:
         (socket, "getaddrinfo", "looking up an address"),
         (subprocess.Popen, "__init__", "starting a process"),
         (os, "fork", "starting a process"),
+        (sys.modules.get("_winapi"), "CreateProcess", "starting a process"),  # multiprocessing calls it on Windows
     ]
     with ExitStack() as restore:
         for owner, name, what in functions:
-            original = getattr(owner, name, None)  # Windows has no fork
+            original = getattr(owner, name, None)  # each system lacks one of them
             if original is not None:
                 restore.callback(setattr, owner, name, original)
                 setattr(owner, name, _guard(original, what, scheduler))
