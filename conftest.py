@@ -5,7 +5,8 @@ import sys
 import pytest
 
 if "labrun.plugin" not in sys.modules:
+    activate = r".venv\Scripts\activate" if sys.platform == "win32" else ". .venv/bin/activate"
     raise pytest.UsageError(
-        "the lab is not installed for this Python: activate its environment (. .venv/bin/activate), or install it "
-        "with python -m pip install -e ."
+        f"the lab is not installed for this Python: activate its environment ({activate}), or install it "
+        "as README.md says"
     )

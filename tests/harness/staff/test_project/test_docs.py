@@ -146,7 +146,7 @@ def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
 
 
 def test_documented_numbers_match_the_code() -> None:
-    assert f"# for {options.DEFAULT_AMOUNT} s" in ALL
+    assert f"--hunt` | for {options.DEFAULT_AMOUNT} s" in ALL
     assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
     tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[23]?.py"))]
     assert f"{sum(map(len, tests[:4]))} fixed tests" in FLAT
