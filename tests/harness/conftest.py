@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 import time
 from pathlib import Path
 
@@ -13,6 +14,11 @@ from support.fork_server import run_module
 REPOSITORY = Path(__file__).parents[2]
 IS_HANDOUT = (REPOSITORY / ".lab.json").exists()
 needs_whole_lab = pytest.mark.skipif(IS_HANDOUT, reason="a handout lacks the reference Raft and some lab tests")
+needs_fork = pytest.mark.skipif(sys.platform == "win32", reason="isolated servers and graders need fork")
+ISOLATE = pytest.param("--isolate", marks=needs_fork)
+
+# s by which a wait may seem to end early: Windows's timers and, before Python 3.13, its clock advance in such steps
+CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.0
 
 PATIENCE = 400  # s; many tests start whole runs of pytest, four at a time, on a machine that may be busy
 
@@ -44,7 +50,7 @@ class Lab:
         """Write a solution's file."""
         path = self.pytester.path / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(source)
+        path.write_text(source, "utf-8")
         return path
 
     def variant(self, body: str, name: str = "raft.py", top: str = "") -> Path:
@@ -60,9 +66,9 @@ class Lab:
     def run_quick(self, *args: object, source: str = QUICK_TEST, ini: str = "") -> pytest.RunResult:
         """Run short lab tests, with this folder as the project."""
         (self.pytester.path / "conftest.py").write_text("")
-        (self.pytester.path / "test_quick.py").write_text(source)
+        (self.pytester.path / "test_quick.py").write_text(source, "utf-8")
         settings = f"raft = {REPOSITORY}/raft/raft.py\n{ini}"
-        (self.pytester.path / "pytest.ini").write_text(f"[pytest]\n{settings}")
+        (self.pytester.path / "pytest.ini").write_text(f"[pytest]\n{settings}", "utf-8")
         return self._pytest(*args)
 
     def _pytest(self, *args: object) -> pytest.RunResult:

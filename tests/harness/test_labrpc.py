@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 import labgob
+from conftest import CLOCK_STEP
 from labrpc import ClientEnd, LabrpcError, MakeNetwork, MakeServer, MakeService, Network
 
 
@@ -351,7 +352,7 @@ def test_call_to_unreachable_server_fails_after_random_delay(long: bool, asked: 
     net.LongDelays(long)
     begun = time.monotonic()
     assert call(net.MakeEnd("end"), 1) == (False, "")
-    assert time.monotonic() - begun >= 0.04
+    assert time.monotonic() - begun + CLOCK_STEP >= 0.04
     assert rng.asked == [asked]
 
 
@@ -372,7 +373,7 @@ def test_unreliable_network_delays_and_drops_calls(draws: list[int], outcome: bo
     junk = add_server(net, "server99")
     begun = time.monotonic()
     assert call(connected(net), 1)[0] is outcome
-    assert time.monotonic() - begun >= draws[0] / 1000
+    assert time.monotonic() - begun + CLOCK_STEP >= draws[0] / 1000
     assert len(junk.log) == handled
     assert rng.asked == [27, 1000, 1000][: len(draws)]
     lost = outcome is False
@@ -391,7 +392,7 @@ def test_long_reordering_delays_two_thirds_of_replies(draws: list[int], ms: int,
     add_server(net, "server99")
     begun = time.monotonic()
     assert call(connected(net), 1)[0]
-    assert time.monotonic() - begun >= ms / 1000
+    assert time.monotonic() - begun + CLOCK_STEP >= ms / 1000
     assert rng.asked == asked
     net.Cleanup()
 

@@ -21,7 +21,7 @@ import msgspec
 import pytest
 
 import labgob
-from conftest import REPOSITORY, Lab
+from conftest import REPOSITORY, Lab, needs_fork
 from labrun import library_folders
 from labrun.isolated.judge import quota, real_clock, server_proxy
 from labrun.isolated.judge import trial as run
@@ -34,7 +34,7 @@ from labrun.solution.shared_state import shared
 from labrun.trials import busy_machine
 from raft.config import LabFailure, LeakWarning, Trial
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
+pytestmark = needs_fork
 
 SERVER = """
 import gc, os, random, signal, socket, sys, threading, time

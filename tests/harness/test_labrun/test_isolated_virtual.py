@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from conftest import REPOSITORY, Lab, needs_whole_lab
+from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
 from labrun.isolated.judge import quota, shared_clock
 from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
@@ -27,7 +27,7 @@ from labrun.solution import load, locate
 from labrun.trials.virtual_time import VirtualTrial
 from raft.config import LabFailure
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs processes that fork")
+pytestmark = needs_fork
 
 SHIPPED = REPOSITORY / "raft/raft.py"
 SERVER = """

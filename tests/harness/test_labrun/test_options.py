@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import QUICK_TEST, REPOSITORY, Lab, needs_whole_lab
+from conftest import ISOLATE, QUICK_TEST, REPOSITORY, Lab, needs_fork, needs_whole_lab
 from labrun import TESTS, record, trials_table
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
@@ -172,15 +172,21 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
         (["--hunt", "--which-half"], "--which-half repeats the lab's tests: remove --hunt"),
         (["--hunt=soon"], "--hunt takes seconds (60) or a number of scenarios (500x), not 'soon'"),
         (["--hunt=0x"], "--hunt takes seconds (60) or a number of scenarios (500x), not '0x'"),
-        (["--hunt", "--isolate"], "--hunt runs all servers in one process: remove --isolate"),
+        pytest.param(
+            ["--hunt", "--isolate"], "--hunt runs all servers in one process: remove --isolate", marks=needs_fork
+        ),
         (["--hunt", "9", "--trials", "3"], "--hunt runs its own scenarios: remove --trials"),
         (["--hunt", "9", "--sim-check"], "--hunt runs its own scenarios: remove --sim-check"),
         (["--hunt", "--seed", "failed"], "--hunt already starts with the last failure: remove --seed failed"),
-        (["--isolate", "--sim-check"], "--sim-check compares two runs in one process each: remove --isolate"),
+        pytest.param(
+            ["--isolate", "--sim-check"],
+            "--sim-check compares two runs in one process each: remove --isolate",
+            marks=needs_fork,
+        ),
         (["--sim", "my.py"], "my.py is a Raft, not a test: write --raft my.py"),
-        (["--raft", "folder"], "--raft folder: the folder */folder holds no Python file that offers Make"),
-        (["--raft", "mine.py"], "--raft mine.py: there is no file or folder *; did you mean */my.py?"),
-        (["--raft", "notes.txt"], "--raft notes.txt: */notes.txt is not a Python file"),
+        (["--raft", "folder"], "--raft folder: the folder *?folder holds no Python file that offers Make"),
+        (["--raft", "mine.py"], "--raft mine.py: there is no file or folder *; did you mean *?my.py?"),
+        (["--raft", "notes.txt"], "--raft notes.txt: *?notes.txt is not a Python file"),
     ],
 )
 def test_invalid_option_value_is_rejected_with_advice(
@@ -236,7 +242,7 @@ RAISES = """
 """
 
 
-@pytest.mark.parametrize("isolate", [[], ["--isolate"]], ids=["", "isolated"])
+@pytest.mark.parametrize("isolate", [[], pytest.param(["--isolate"], marks=needs_fork)], ids=["", "isolated"])
 def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str]) -> None:
     lab.variant(RAISES.replace("GetState(self)", "RequestVote(self, args, reply)"))
     source = re.sub("cfg.fail.*", "cfg.checkOneLeader()", TERM_TEST.replace("make_config(1)", "make_config(3)"))
@@ -326,7 +332,7 @@ def test_command_line_overrides_ini_settings(lab: Lab) -> None:
         ("--sim --sim-check", "pytest -m 2A -k TestDraws2A --sim-check --seed 7"),
         ("--sim --schedule pct", "pytest -m 2A -k TestDraws2A --sim --schedule pct --seed 7"),
         ("-o trials=3", "pytest -m 2A -k TestDraws2A --trials 1 --seed 7"),
-        ("--isolate", "pytest -m 2A -k TestDraws2A --isolate --seed 7"),
+        pytest.param("--isolate", "pytest -m 2A -k TestDraws2A --isolate --seed 7", marks=needs_fork),
         ("test_quick.py", "pytest test_quick.py -m 2A -k TestDraws2A --seed 7"),
     ],
 )
@@ -423,7 +429,7 @@ def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     assert not list(lab.pytester.path.rglob("pkg/__pycache__"))
 
 
-@pytest.mark.parametrize("how", ["--trials=1", "--sim", "--isolate"])
+@pytest.mark.parametrize("how", ["--trials=1", "--sim", ISOLATE])
 def test_solution_can_import_modules_as_in_the_handout(lab: Lab, how: str) -> None:
     """A solution may import `raft.x`, `.x` and modules beside the folder `raft`. All names of `x` give one module."""
     decomposed = unicodedata.normalize("NFD", "zähler")
@@ -513,6 +519,7 @@ def test_message_class_refused_in_grading_gives_a_warning(lab: Lab, how: str, st
         result.stdout.fnmatch_lines([REFUSED])
 
 
+@needs_fork
 def test_program_started_at_import_gets_the_verdict_of_a_grading(lab: Lab) -> None:
     lab.variant("    pass\n", top="import subprocess\nsubprocess.run([sys.executable, '-c', ''])")
     for how, passed in (("--sim", 0), ("--trials=1", 1)):
@@ -625,7 +632,7 @@ def test_q_at_a_breakpoint_in_an_rpc_handler_quits_the_run(lab: Lab, how: str) -
         assert result.stdout.count("(Pdb)") == 1, "other handlers have asked, too"
 
 
-@pytest.mark.parametrize("how", ["--sim", "--trials=1", "--isolate"], ids=["virtual", "real", "isolated"])
+@pytest.mark.parametrize("how", ["--sim", "--trials=1", ISOLATE], ids=["virtual", "real", "isolated"])
 def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
     (lab.pytester.path / "mine").mkdir()
@@ -652,10 +659,10 @@ pytestmark = getattr(pytest.mark, "2A")
 
 def test_long_2A(make_config):
     with make_config(3) as cfg:
-        cfg.begin("Test (2A): 0.2 s of real time")
+        cfg.begin("Test (2A): 0.2 s of processor time")
         for _ in range(4):
-            end = os.times().elapsed + 0.05
-            while os.times().elapsed < end:
+            end = sum(os.times()[:2]) + 0.05
+            while sum(os.times()[:2]) < end:
                 pass
             cfg.sleep(0.1)
         cfg.end()
@@ -693,7 +700,7 @@ class TestOwn:
 """
 
 
-@pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", "--isolate"])
+@pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", ISOLATE])
 def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result = lab.run_quick(how, source=METHOD)
     result.assert_outcomes(passed=2)

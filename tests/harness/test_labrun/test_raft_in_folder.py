@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, Lab, needs_whole_lab
+from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
 
@@ -50,6 +50,7 @@ def test_raft_option_finds_the_raft_in_a_folder(tmp_path: Path, files: dict[str,
         assert module.Make() == 1
 
 
+@needs_fork
 @needs_whole_lab
 @pytest.mark.parametrize(("files", "chosen"), LAYOUTS.values(), ids=LAYOUTS)
 def test_grader_finds_the_same_raft(tmp_path: Path, files: dict[str, str], chosen: str) -> None:

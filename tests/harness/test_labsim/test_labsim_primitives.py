@@ -33,6 +33,7 @@ BEHAVIOURS: list[Callable[[], None]] = []
 
 SHORT = 0.02  # s; long enough for a real thread to make progress
 LONG = 10.0  # s; a timeout that no test should reach
+EARLY = 0.016 if sys.platform == "win32" else 0.0  # s; a step of Windows's timers, by which a wait may end early
 
 
 def behaviour(function: Callable[[], None]) -> Callable[[], None]:
@@ -121,7 +122,7 @@ def acquiring_a_held_lock_times_out() -> None:
     assert not lock.acquire(timeout=0)
     began = time.monotonic()
     assert not lock.acquire(timeout=SHORT)
-    assert SHORT <= time.monotonic() - began < LONG
+    assert SHORT - EARLY <= time.monotonic() - began < LONG
     lock.release()
     assert lock.acquire(True, SHORT)
 
@@ -232,7 +233,7 @@ def condition_and_event_waits_time_out() -> None:
     with condition:
         assert condition.wait(SHORT) is False
         assert condition.wait_for(lambda: False, SHORT) is False
-    assert 2 * SHORT <= time.monotonic() - began < LONG
+    assert 2 * SHORT - EARLY <= time.monotonic() - began < LONG
     assert threading.Event().wait(SHORT) is False
 
 
@@ -453,7 +454,7 @@ def a_timer_fires_unless_it_is_cancelled() -> None:
     cancelled.cancel()
     kept.join()
     cancelled.join()
-    assert time.monotonic() - began >= SHORT
+    assert time.monotonic() - began >= SHORT - EARLY
     assert fired == ["kept"]
 
 
@@ -586,7 +587,7 @@ def lifo_priority_and_simple_queues_keep_their_order() -> None:
         began = time.monotonic()
         with pytest.raises(queue.Empty):
             items.get(timeout=SHORT)
-        assert time.monotonic() - began >= SHORT
+        assert time.monotonic() - began >= SHORT - EARLY
         with pytest.raises(queue.Empty):
             items.get_nowait()
         Thread(target=items.put, args=(7,)).start()

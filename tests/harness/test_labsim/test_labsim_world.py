@@ -37,6 +37,8 @@ HEADER = "import contextlib, queue, random, sys, threading, time\nfrom concurren
 
 Open = Callable[..., Any]
 
+needs_posix = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no fork and no SIGALRM")
+
 
 @pytest.fixture
 def program(tmp_path: Path) -> Open:
@@ -694,12 +696,12 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     """
     outcomes = []
     for i in range(40):
-        with program(source, spin=0.008) as (world, module):
-            try:
+        try:
+            with program(source, spin=0.008) as (world, module):  # with a coarse clock, even loading may be a spin
                 world.run(module.main, 0.008 + i * 0.0003, time.perf_counter)
-                outcomes.append("ended")
-            except Spin:
-                outcomes.append("spin")
+            outcomes.append("ended")
+        except Spin:
+            outcomes.append("spin")
         sum(len("x") for _ in range(1000))
     assert set(outcomes) <= {"ended", "spin"}
 
@@ -736,7 +738,7 @@ def test_waiting_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> Non
         process.stdin.flush()
         time.sleep(0.5)
         output, _ = process.communicate("c\n", timeout=30)
-    assert "> " + str(tmp_path / "program.py") in output
+    assert "> " + os.path.normcase(tmp_path / "program.py") in output
     assert "42" in output
     assert "worked\ntook 7.0" in output
 
@@ -766,11 +768,11 @@ def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) 
         ),
         ("multiprocessing.pool.Pool()", "multiprocessing.pool.Pool()"),
         ("os.execv('true', [])", "os.execv()"),
-        ("os.fork()", "os.fork()"),
+        pytest.param("os.fork()", "os.fork()", marks=needs_posix),
         ("os.system('true')", "os.system()"),
         ("select.select([0], [], [], 1)", "select.select()"),
         ("selectors.DefaultSelector()", "selectors.DefaultSelector()"),
-        ("signal.alarm(1)", "signal.alarm()"),
+        pytest.param("signal.alarm(1)", "signal.alarm()", marks=needs_posix),
         ("socket.create_connection(('localhost', 1))", "looking up an address"),
         ("socketserver.TCPServer(('', 0), None)", "opening a socket"),
         ("subprocess.run(['true'])", "starting a process"),
@@ -867,18 +869,18 @@ def test_code_outside_the_world_can_use_sockets_and_processes(program: Open) -> 
     def outside() -> bytes:
         a, b = socket.socketpair()
         with a, b:
-            a.send(subprocess.run(["echo", "42"], check=True, capture_output=True).stdout)
+            a.send(subprocess.run("echo 42", shell=True, check=True, capture_output=True).stdout.strip())
             return b.recv(9)
 
     with program("def main(outside):\n    return outside()") as (world, module):
-        assert world.run(module.main, outside) == b"42\n"
+        assert world.run(module.main, outside) == b"42"
 
 
 def test_swallowed_unsupported_error_still_ends_the_world(program: Open) -> None:
     source = """
         import os
         def work():
-            try: os.fork()
+            try: os.system('')
             except Exception: pass
             time.sleep(1)
         def main():
@@ -978,6 +980,7 @@ def test_base_exception_in_any_thread_ends_the_world(program: Open) -> None:
         assert {"main", "stop"} <= {entry.name for entry in caught.traceback}
 
 
+@needs_posix
 def test_exception_from_a_signal_handler_ends_the_world(program: Open) -> None:
     source = """
         def poll():
