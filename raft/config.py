@@ -186,6 +186,7 @@ class Config:
         self._threads_before = set(threading.enumerate())
         self._finished = False
         self._reported: BaseException | None = None  # the last failure that the observer was told of
+        self._interrupted = False  # by Ctrl-C
         self._passed = False  # whether the test reached `end` in time
         self._excepthook_before = threading.excepthook
         threading.excepthook = self._thread_died
@@ -234,6 +235,7 @@ class Config:
             return
         if e is not None:
             if isinstance(e, KeyboardInterrupt):
+                self._interrupted = True
                 self._observer.noted("interrupted by Ctrl-C")
             else:
                 self._report(e, background=False)
@@ -513,11 +515,12 @@ class Config:
 
     def _await_kills(self, kills: list[threading.Thread]) -> None:
         """Wait until the Kills have returned, and fail the test if one does not. After a failure, wait less."""
-        deadline = time.monotonic() + (KILL_PATIENCE if self._trial.failure is None else LEAK_PATIENCE)
+        is_over = self._interrupted or self._trial.failure is not None
+        deadline = time.monotonic() + (LEAK_PATIENCE if is_over else KILL_PATIENCE)
         for kill in kills:
             kill.join(max(0.0, deadline - time.monotonic()))
         stuck = [kill for kill in kills if kill.is_alive()]
-        if stuck and self._trial.failure is None:
+        if stuck and not is_over and self._trial.failure is None:
             threads = Stacks(self._threads()).busy()
             places = "\n".join(describe_hang(kill.ident or 0, threads) for kill in stuck)
             self._fail_later(LabFailure(f"Kill has not returned for {KILL_PATIENCE:g} s", places, cause="deadlock"))
