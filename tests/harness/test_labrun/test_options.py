@@ -32,7 +32,7 @@ def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Con
 
 
 def seed_of(result: pytest.RunResult) -> str:
-    found = re.search(r"^lab: --raft \S+ --seed (\d+)", result.stdout.str(), re.MULTILINE)
+    found = re.search(r"^lab: --raft .+ --seed (\d+)", result.stdout.str(), re.MULTILINE)
     assert found
     return found[1]
 
@@ -298,9 +298,7 @@ def pytest_runtest_logreport(report):
 
 def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
     lab.solution("5", ".pytest_cache/v/lab/seed")
-    kills = "import os, signal\n" + QUICK_TEST.replace(
-        "cfg.begin(", "os.kill(os.getpid(), signal.SIGKILL)\n        cfg.begin("
-    )
+    kills = "import os\n" + QUICK_TEST.replace("cfg.begin(", "os.kill(os.getpid(), 9)\n        cfg.begin(")
     lab.run_quick("--seed", "6", source=kills)
     assert seed_of(lab.run_quick("--seed", "last")) == "6"
 
@@ -700,6 +698,7 @@ class TestOwn:
 """
 
 
+@needs_whole_lab
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", ISOLATE])
 def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result = lab.run_quick(how, source=METHOD)
@@ -713,6 +712,7 @@ def test_annotations_of_a_lab_test_need_not_exist(lab: Lab) -> None:
     lab.run_quick("--sim", source=source).assert_outcomes(passed=2)
 
 
+@needs_whole_lab
 def test_lab_runs_without_pytest_timeout(lab: Lab) -> None:
     """The project's settings contain `timeout`, which pytest rejects as unknown if no plugin declares it."""
     result = lab.run("-p", "no:timeout", "-m", "2A", "-k", "TestInitialElection2A", "--sim")
