@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from labrun import shell
+from labrun.command_line import shell
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import PARTS, SERVICE_PARTS

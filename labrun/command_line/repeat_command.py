@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from labrun import TESTS, shell
+from labrun import TESTS
+from labrun.command_line import shell
 from labrun.command_line.options import words_of
 from labrun.command_line.settings import Settings, get_settings
 from labrun.record import NodeId

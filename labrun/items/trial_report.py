@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from labrun import shell
+from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references

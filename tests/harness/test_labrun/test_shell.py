@@ -1,4 +1,4 @@
-"""Tests of labrun.shell, which writes commands for pasting."""
+"""Tests of labrun.command_line.shell, which writes commands for pasting."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from labrun import shell
+from labrun.command_line import shell
 
 WORDS = [
     *(
