@@ -41,7 +41,7 @@ from labgrade.store.resubmissions import examine_again
 from labgrade.students.matching import find, match
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
-from labrun.command_line.settings import ALL_PARTS, PARTS
+from labrun.parts import ALL_PARTS, PARTS
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"

@@ -163,7 +163,6 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labgrade.lateness": "labgrade.students.lateness",
     "labgrade.outdated_results": "labgrade.store.outdated_results",
     "labgrade.pages": "labgrade.results.pages",
-    "labgrade.pages.anonymous": "labgrade.results.pages.anonymous",
     "labgrade.paths": "labgrade.base.paths",
     "labgrade.policy": "labgrade.base.policy",
     "labgrade.process": "labgrade.running.launch",
@@ -189,7 +188,6 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labgrade.which_half": "labgrade.commands.which_half",
     "labgrade.worker_plugin": "labgrade.worker.plugin",
     "labgrade.workflow": "labgrade.handout.workflow",
-    "labgrade.workflow.grade": "labgrade.handout.workflow.grade",
 }
 """The new path for each old one, or the modules into which it was split."""
 

@@ -18,6 +18,7 @@ import msgspec
 import pytest
 
 from labrun import released_names
+from labrun.parts import PART_PATTERN
 from labrun.sanitize import shown
 
 SCHEMA = 2
@@ -141,7 +142,7 @@ def from_line(line: bytes) -> Record:
     return _decoder.decode(line)
 
 
-_NODE_ID = re.compile(r"[^:]*::(\w+::)*(?P<test>Test\w*?(?P<part>2[ABCD]|3[AB])?)(\[trial(?P<trial>\d+)\])?")
+_NODE_ID = re.compile(rf"[^:]*::(\w+::)*(?P<test>Test\w*?(?P<part>{PART_PATTERN})?)(\[trial(?P<trial>\d+)\])?")
 
 
 class NodeId(NamedTuple):

@@ -17,6 +17,9 @@ MOVED = {
     "labgrade.solution": "labrun.solution",
     "labrun.trials.evidence.LockedCalls": "labrun.watchers.locked_calls:LockedCalls",
     "labrun.isolated.judge.launcher.use": "labrun.released_names:use_fork_servers",
+    "labrun.command_line.settings.ALL_PARTS": "labrun.parts:ALL_PARTS",
+    "labrun.command_line.settings.PARTS": "labrun.parts:PARTS",
+    "labrun.command_line.settings.SERVICE_PARTS": "labrun.parts:SERVICE_PARTS",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
     "labrun.command_line.settings.repeat_command": "labrun.command_line.repeat_command:repeat_command",

@@ -2,37 +2,47 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 import importlib.metadata
+import json
 import os
-from collections.abc import Iterable
 from pathlib import Path
 
-from labrun import HOME, PACKAGES, TESTS
+from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
+from labrun.parts import ALL_PARTS, file_of_part
 
 
 @functools.cache
 def lab_version() -> str:
-    """The release, and a digest of all files that influence a trial: "1.1.0+0123456789ab".
+    """The release, and a digest of the harness and the lab's tests: "1.1.0+0123456789ab".
 
-    The shipped solutions and the skeleton have no influence. A sandbox hides the solutions.
+    Solutions, skeletons and line ends do not count, so a handout has the version of the lab that made it.
     """
-    files = [file for name in PACKAGES for file in (HOME / name).rglob("*.py")]
-    solutions = [HOME / name for name in ("raft/raft.py", "raft/skeleton.py", "kvraft/server.py", "kvraft/client.py")]
-    found = [(str(f.relative_to(HOME)), f) for f in files if f not in solutions and f.parent != TESTS]
-    found += [(f"tests/{f.name}", f) for f in TESTS.glob("test_*.py")]
-    return f"{importlib.metadata.version('raft-lab')}+{_digest(sorted(found))[:12]}"
+    files = {file.relative_to(HOME).as_posix(): _digest_of_text(file) for file in harness_files()}
+    digest = hashlib.sha256(json.dumps([files, digests_of_tests()], sort_keys=True).encode()).hexdigest()
+    return f"{importlib.metadata.version('raft-lab')}+{digest[:12]}"
+
+
+def digests_of_tests() -> dict[str, str]:
+    """A digest of each part's file of tests. A handout's manifest has those of the parts that the handout omits."""
+    digests: dict[str, str] = {}
+    with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+        digests.update(json.loads((HOME / MANIFEST).read_bytes())["tests"])
+    files = (TESTS / file_of_part(part) for part in ALL_PARTS)
+    return digests | {file.name: _digest_of_text(file) for file in files if file.is_file()}
+
+
+def _digest_of_text(file: Path) -> str:
+    return hashlib.sha256(file.read_bytes().replace(b"\r\n", b"\n")).hexdigest()
 
 
 def digest_of(solution: Path) -> str:
     """A digest of the names and contents of a solution's Python files."""
     files = [solution] if solution.is_file() else sorted(solution.rglob("*.py"))
-    return _digest((str(file.relative_to(solution.parent)), file) for file in files)
-
-
-def _digest(files: Iterable[tuple[str, Path]]) -> str:
     whole = hashlib.sha256()
-    for name, file in files:
-        whole.update(os.fsencode(name) + b"\0" + hashlib.sha256(file.read_bytes()).digest())
+    for file in files:
+        name = os.fsencode(file.relative_to(solution.parent))
+        whole.update(name + b"\0" + hashlib.sha256(file.read_bytes()).digest())
     return whole.hexdigest()

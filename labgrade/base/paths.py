@@ -17,7 +17,6 @@ _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness
 DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
-SERVICE_TESTS = ("test_3a.py", "test_3b.py")  # a course with a lab 3 of its own may use these names, too
 
 
 def lab_tests() -> list[Path]:

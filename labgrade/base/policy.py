@@ -36,10 +36,10 @@ import msgspec
 from msgspec import Meta
 
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import SERVICE_TESTS, lab_tests
+from labgrade.base.paths import lab_tests
 from labgrade.worker.run_folder import Stage
-from labrun.command_line.settings import ALL_PARTS
 from labrun.hunt.search import MOST_RUNS
+from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES, part_of
 from labrun.scoring import POINTS, NotRun, Rule, Scoring
 from labrun.trials_table import counted
 
@@ -139,7 +139,7 @@ def read(policy: Path | None, **given: Any) -> Grading:
     if "points" in given:  # of some tests; the others keep those of the policy
         given["points"] = values.get("points", {}) | given["points"]
     values |= {name: _converted(name, value, "the command line") for name, value in given.items()}
-    taken = [*(file for file in lab_tests() if file.name not in SERVICE_TESTS), *own_tests]
+    taken = [*(file for file in lab_tests() if file.name not in SERVICE_TEST_FILES), *own_tests]
     for path in own_tests:
         if not path.is_file() or not path.name.startswith("test_") or path.suffix != ".py":
             raise GradingError(f"tests: there is no file {path}, or its name is not test_*.py")
@@ -179,7 +179,7 @@ def _table(policy: Path) -> dict[str, Any]:
 
 def parts_of(tests: Sequence[str]) -> list[str]:
     """Return the parts to which these tests belong, in the lab's order."""
-    return [part for part in ALL_PARTS if any(test.endswith(part) for test in tests)]
+    return [part for part in ALL_PARTS if part in map(part_of, tests)]
 
 
 def parts_in_words(tests: Sequence[str]) -> str:

@@ -11,10 +11,11 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import SERVICE_TESTS, additional_libraries, lab_tests
+from labgrade.base.paths import additional_libraries, lab_tests
 from labgrade.base.policy import Grading
 from labrun import HOME, TESTS
-from labrun.command_line.settings import SERVICE_PARTS
+from labrun.lab_files import RAFT_SKELETON
+from labrun.parts import SERVICE_PARTS, SERVICE_TEST_FILES
 from labrun.record import NodeId
 
 
@@ -35,8 +36,8 @@ def _files_of_lab(g: Grading) -> list[Path]:
     A course's own test_3a.py or test_3b.py replaces the lab's lab 3.
     """
     is_named = any(part in g.parts for part in SERVICE_PARTS)
-    is_replaced = any(Path(file).name in SERVICE_TESTS for file in g.tests)
-    return [file for file in lab_tests() if file.name not in SERVICE_TESTS or (is_named and not is_replaced)]
+    is_replaced = any(Path(file).name in SERVICE_TEST_FILES for file in g.tests)
+    return [file for file in lab_tests() if file.name not in SERVICE_TEST_FILES or (is_named and not is_replaced)]
 
 
 def collect(g: Grading) -> list[str]:
@@ -46,7 +47,7 @@ def collect(g: Grading) -> list[str]:
     points for a test that exists in no part.
     """
     command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
-    command += [f"--raft={HOME / 'raft' / 'skeleton.py'}"]
+    command += [f"--raft={RAFT_SKELETON}"]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
     environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
     done = subprocess.run(command, capture_output=True, text=True, env=environment)

@@ -48,6 +48,7 @@ from labgrade.submissions.submission import Submission
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
+from labrun.parts import PART_PATTERN
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
 from labrun.trials_table import table
@@ -96,7 +97,7 @@ def _read_bug(path: Path) -> Bug:
     except (SyntaxError, ValueError) as e:
         raise GradingError(f"{path}: it is no Python file: {e}") from None
     facts = text.rpartition("\n\n")[2]
-    part = re.search(r"^Part: (2[ABCD]|3[AB])$", facts, re.MULTILINE)
+    part = re.search(rf"^Part: ({PART_PATTERN})$", facts, re.MULTILINE)
     caught = re.findall(r"^Caught by: (Test\w+): (.+)$", facts, re.MULTILINE)
     rate = re.search(r"^Rate: (\d+)%$", facts, re.MULTILINE)
     unseen = re.search(r"^Caught by: nothing$", facts, re.MULTILINE)

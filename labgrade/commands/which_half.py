@@ -21,11 +21,9 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Key, Run
-from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
+from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE_FILES
 from labrun.solution.service import needs_service
 from labrun.trials.which_half import TRIALS, Half, compare_halves
-
-SERVICE_FILES = [REFERENCE_SERVICE.with_name(name) for name in ("server.py", "client.py", "common.py")]
 
 
 def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
@@ -77,7 +75,7 @@ def _replace_other_half(submission: Submission, copy: Path, kept: Half) -> Submi
                 clerk.unlink()  # the grader takes a folder with both files for the service
     folder = Path(tempfile.mkdtemp(prefix="reference_", dir=root))
     folder.chmod(0o755)  # the submission may run as another user
-    for file in SERVICE_FILES if kept == "Raft" else [REFERENCE_RAFT]:
+    for file in REFERENCE_SERVICE_FILES if kept == "Raft" else [REFERENCE_RAFT]:
         Path(shutil.copyfile(file, folder / file.name)).chmod(0o644)
     if kept == "Raft":
         return submission

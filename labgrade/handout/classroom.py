@@ -10,7 +10,8 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading, parts_of
 from labgrade.handout.contents import Handout
-from labrun.solution.service import is_service_test, needs_service
+from labrun.parts import is_service_test
+from labrun.solution.service import needs_service
 
 WORKFLOW = Path(__file__).parent / "workflow"
 

@@ -30,21 +30,15 @@ from labgrade.base.scratch import replace_file, scratch_folder
 from labgrade.base.wording import listed
 from labgrade.handout.handout_pages import for_handout
 from labrun import HOME, PACKAGES, TESTS
-from labrun.command_line.settings import ALL_PARTS, PARTS
-from labrun.solution.service import is_service_test
-from labrun.version import lab_version
+from labrun.lab_files import MANIFEST, RAFT_FILE, SOLUTIONS
+from labrun.parts import ALL_PARTS, PARTS, file_of_part, is_service_test
+from labrun.version import digests_of_tests, lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"
 PAGES = ("students.md", "virtual-time.md", "races.md", "hunting.md")
 HAND_IN_SERVICE = " For lab 3, hand in the folders `raft` and `kvraft`."
 SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: what you write in `kvraft/`, common mistakes |\n"
 EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
-MANIFEST = ".lab.json"
-SOLUTION = "raft/raft.py"
-SKELETONS = {  # what students get in place of the solutions; these files are theirs
-    SOLUTION: "raft/skeleton.py",
-    **{f"kvraft/{name}.py": f"kvraft/skeleton/{name}.py" for name in ("server", "client", "common")},
-}
 GRADED = "## How you are graded"
 HARNESS = """
 ## Tests of the lab itself
@@ -76,7 +70,7 @@ class Handout:
         harness = "" if self.harness else ", without the tests of the harness"
         return [
             f"{destination}: the lab for students, with the tests of {parts}{own}{harness}",
-            f"students write {destination / SOLUTION}; all tests fail until then. Try it there: pytest -m 2A --sim",
+            f"students write {destination / RAFT_FILE}; all tests fail until then. Try it there: pytest -m 2A --sim",
         ]
 
     def update(self, destination: Path) -> list[str]:
@@ -86,7 +80,7 @@ class Handout:
             before = dict(manifest["files"])
             # The folder keeps its parts and the course's own tests, and gets no tests of the harness if it has none.
             has_lab_3 = "docs/kvraft.md" in before  # otherwise a test_3a.py is the course's own
-            parts = {f"tests/test_{part.lower()}.py": part for part in (ALL_PARTS if has_lab_3 else PARTS)}
+            parts = {f"tests/{file_of_part(part)}": part for part in (ALL_PARTS if has_lab_3 else PARTS)}
             own = [name for name in before if re.fullmatch(r"tests/[^/]+", name) and name not in parts]
             updated = replace(
                 self,
@@ -105,9 +99,9 @@ class Handout:
     def _write(self, to: Path, grading_rules: str = "") -> None:
         """Write the handout. Without a policy, its README has the `grading_rules` of an earlier one."""
         parts = [part for part in ALL_PARTS if part <= self.part]
-        later = {f"test_{part.lower()}.py" for part in ALL_PARTS if part not in parts}
+        later = {file_of_part(part) for part in ALL_PARTS if part not in parts}
         _write_lab(to, to / "tests", omit=later)
-        for solution, skeleton in SKELETONS.items():
+        for solution, skeleton in SOLUTIONS.items():
             shutil.copyfile(to / skeleton, to / solution)
         for test in self.tests:
             shutil.copyfile(test, to / "tests" / test.name)
@@ -127,9 +121,10 @@ class Handout:
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
         _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules, to / "tests"), more=more, **service)
         files = {str(path.relative_to(to)): _digest(path) for path in sorted(to.rglob("*")) if path.is_file()}
-        for solution in SKELETONS:
+        for solution in SOLUTIONS:
             del files[solution]
-        (to / MANIFEST).write_text(json.dumps({"lab": lab_version(), "files": files}, indent=1))
+        manifest = {"lab": lab_version(), "files": files, "tests": digests_of_tests()}
+        (to / MANIFEST).write_text(json.dumps(manifest, indent=1))
 
 
 def handout(destination: Path) -> None:
@@ -147,7 +142,7 @@ def _write_lab(to: Path, tests: Path, omit: Collection[str] = ()) -> None:
     """Write the packages without the solution, pyproject.toml, and the lab's tests except those in `omit`."""
     for name in PACKAGES:
         shutil.copytree(HOME / name, to / name, ignore=shutil.ignore_patterns(*EXCLUDED))
-    for solution in SKELETONS:
+    for solution in SOLUTIONS:
         (to / solution).unlink()
     for file in lab_tests():
         if file.name not in omit:
@@ -177,7 +172,7 @@ def _merge(new: Path, old: Path, before: dict[str, str], version: str) -> list[s
     updated, removed, kept = [], [], []
     for name in files:
         now = _digest(old / name) if (old / name).is_file() else None
-        if name == MANIFEST or now == _digest(new / name) or (now and name in SKELETONS):
+        if name == MANIFEST or now == _digest(new / name) or (now and name in SOLUTIONS):
             continue
         if now is None or _is_unchanged(old, name, before):
             (old / name).parent.mkdir(parents=True, exist_ok=True)
@@ -221,7 +216,7 @@ def _say_graded_parts(rules: str, folder: Path) -> str:
     if not tests:
         return "Your course tells you which parts are graded."
     said = f"The tests of {parts_in_words(tests)} are graded: see [How you are graded](#how-you-are-graded)."
-    if later := [part for part in parts_of(tests) if not (folder / f"test_{part.lower()}.py").exists()]:
+    if later := [part for part in parts_of(tests) if not (folder / file_of_part(part)).exists()]:
         said += f" The lab's tests of {parts_in_words(later)} are not in this handout."
     return said
 

@@ -28,6 +28,7 @@ from labgrade.store.trial_counts import count_trials, trials_wanted
 from labgrade.store.trial_results import Graded
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Key, Stage
+from labrun.parts import part_of
 from labrun.record import Cause, Record, without_numbers
 from labrun.sanitize import shown
 from labrun.trials_table import counted, grouped
@@ -191,8 +192,8 @@ def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Seque
     """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
     hunted = []
     for key, r in known["hunt"].items() if g.hunt else ():
-        part = key.test[-2:]
-        earned = sum(t.score for t in tests if t.test.endswith(part))
+        part = part_of(key.test)
+        earned = sum(t.score for t in tests if part_of(t.test) == part)
         cost = round(earned * g.hunt_cost, 2) if r.story else 0.0
         if not r.passed:
             hunted.append(HuntResult(part, r.cause, r.message, r.story, r.repeat, cost))

@@ -40,7 +40,7 @@ from labgrade.store.trial_counts import count_trials, trials_wanted
 from labgrade.store.trial_results import STAGES, Block, Graded
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Key, Stage
-from labrun.command_line.settings import PARTS
+from labrun.parts import PARTS, part_of
 from labrun.version import lab_version
 
 POLL = 0.5  # s between two updates of the progress line while no block ends
@@ -111,7 +111,7 @@ class Batch:
             return []
         g = self.grading
         if stage == "hunt":  # once in each part where it could cost points
-            parts = {test[-2:] for test in self.tests if g.hunt and count_trials(graded, test, g).share > 0}
+            parts = {part_of(test) for test in self.tests if g.hunt and count_trials(graded, test, g).share > 0}
             wanted = {f"TestHunt{part}": 1 for part in PARTS if part in parts}
         else:
             wanted = {test: trials_wanted(graded, test, g) for test in self.tests}

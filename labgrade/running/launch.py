@@ -25,6 +25,7 @@ from labgrade.store.trial_results import Block
 from labgrade.submissions.safe_copy import Refused
 from labgrade.worker.run_folder import Key, Plan, Run, Stage, Task
 from labrun import HOME, PACKAGES
+from labrun.lab_files import SOLUTIONS
 from labrun.record import Mode
 from labrun.solution.service import needs_service
 from labrun.version import lab_version
@@ -46,8 +47,7 @@ class Processes:
         tests = [*paths.lab_tests(), *map(Path, grading.tests)]
         libraries = paths.additional_libraries()
         readable = [*labs, *tests, *libraries, *(own / name for name in SANDBOXED_FILES)]
-        hidden = [HOME / "raft" / "raft.py", HOME / "kvraft" / "server.py", HOME / "kvraft" / "client.py"]
-        hidden.append(paths.HARNESS_TESTS)
+        hidden = [*(HOME / file for file in SOLUTIONS), paths.HARNESS_TESTS]
         hidden += [path for path in sorted(own.iterdir()) if path.name not in (*SANDBOXED_FILES, "__pycache__")]
         for folder in labs:  # sandboxed processes cannot store bytecode, so each would compile the harness again
             compileall.compile_dir(folder, quiet=2)

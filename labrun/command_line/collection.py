@@ -11,7 +11,8 @@ import pytest
 
 from labrun import TESTS
 from labrun.command_line.options import get_option
-from labrun.command_line.settings import ALL_PARTS, FIXTURE, PARTS, SERVICE_PARTS
+from labrun.command_line.settings import FIXTURE
+from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS, SERVICE_TEST_FILES, file_of_part
 from labrun.solution import package_names
 from labrun.solution.service import uses_service
 
@@ -40,7 +41,7 @@ def is_other_copy(file: Path, paths: Sequence[str | Path]) -> bool:
 
 def is_unselected_lab_3(file: Path, config: pytest.Config) -> bool:
     """Whether a file has the tests of lab 3, but neither an option nor a path selects them (see is_lab_3_wanted)."""
-    if file.name not in ("test_3a.py", "test_3b.py") or not (file.parent / "test_2a.py").exists():
+    if file.name not in SERVICE_TEST_FILES or not (file.parent / "test_2a.py").exists():
         return False
     if not uses_service(file):
         return False  # a course's own lab 3
@@ -130,4 +131,4 @@ def explain_empty_selection(config: pytest.Config) -> list[str]:
 
 def names_in_part(part: str) -> list[str]:
     """The names of the lab's own tests in a part; empty if this copy of the lab lacks the part."""
-    return re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / f"test_{part.lower()}.py"), re.MULTILINE)
+    return re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / file_of_part(part)), re.MULTILINE)

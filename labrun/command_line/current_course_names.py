@@ -9,7 +9,7 @@ import pytest
 from labrun.command_line import shell
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import get_option, words_of
-from labrun.command_line.settings import PARTS, SERVICE_PARTS
+from labrun.parts import PARTS, SERVICE_PARTS
 from labrun.record import NodeId
 
 CURRENT_PARTS = {f"3{part[1]}": part for part in PARTS}

@@ -19,7 +19,7 @@ import pytest
 from labrun import HOME, released_names
 from labrun.command_line.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
 from labrun.command_line.seeds import Seeds, read_seeds
-from labrun.lab_files import has_references
+from labrun.lab_files import RAFT_FILE, has_references
 from labrun.record import Mode
 from labrun.solution import locate
 from labrun.solution.locate import Solution
@@ -29,9 +29,6 @@ if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
-PARTS = {"2A": "leader election", "2B": "log replication", "2C": "persistence", "2D": "log compaction"}
-SERVICE_PARTS = {"3A": "a key/value service", "3B": "a key/value service with snapshots"}
-ALL_PARTS = PARTS | SERVICE_PARTS
 
 
 @dataclass
@@ -190,7 +187,7 @@ def _find_solution(config: pytest.Config) -> Solution:
     if what is None:
         what, base = config.getini("raft"), config.inipath.parent if config.inipath else config.rootpath
     if not what:  # the solution of the tree in which the tests run, or the installed one
-        what = "raft/raft.py"
+        what = RAFT_FILE
         base = base if (base / what).is_file() else HOME
     return locate.find(what, base)
 

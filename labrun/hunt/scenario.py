@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from types import CodeType
 from typing import NamedTuple
 
-from labrun.solution.service import is_service_test
+from labrun.parts import is_service_test
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
 

@@ -22,12 +22,13 @@ import pytest
 from labrun.command_line.collection import is_lab_3_wanted
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
-from labrun.command_line.settings import ALL_PARTS, PARTS, SERVICE_PARTS, get_settings
+from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.scenario import Scenario, Step, as_test
 from labrun.hunt.search import Found, Hunt
 from labrun.items import RUNNER
 from labrun.items.item_runner import ItemRunner
+from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
 from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError

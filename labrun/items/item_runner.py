@@ -25,11 +25,12 @@ from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
-from labrun.command_line.settings import ALL_PARTS, FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
+from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
 from labrun.items import interrupted_trials
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
+from labrun.parts import ALL_PARTS
 from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
 from labrun.report import MOST_JOURNALS, cut
 from labrun.sanitize import shown

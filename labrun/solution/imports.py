@@ -4,7 +4,8 @@ In the handout a solution is `raft/raft.py`, and a module beside it is `raft.mes
 folder of any name, or without one, and the package `raft` is the lab's. So, while a solution is loaded:
 
 - `from raft.messages import Role` finds `messages.py` beside the solution. It is the same module as `.messages`, so
-  both give the same classes. The lab's own modules keep their names (`LAB_MODULES`).
+  both give the same classes. The lab's own modules keep their names (`lab_files.LAB_MODULES`). The same holds for
+  `kvraft.common` if a service is in a folder called `kvraft`.
 - A module's name may be stored composed (é) or decomposed (e and an accent, as macOS does), whatever the import says.
 """
 
@@ -32,14 +33,14 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-LAB_MODULES = ("_harness", "api", "config", "persister", "raft", "skeleton")
-"""Modules of the lab's package `raft`. A solution's file of the same name is found by relative imports only."""
+from labrun.lab_files import LAB_MODULES
 
 
 class _RaftAliases(MetaPathFinder, Loader):
     """Finds `raft.x` as the module `x` of the solution, if the solution has one."""
 
-    def __init__(self, solution: str) -> None:
+    def __init__(self, solution: str, package: str) -> None:
+        self._package = package
         self._solution = solution
         self._specs: dict[str, ModuleSpec | None] = {}  # of the solution's modules, by their names in `raft`
 
@@ -47,7 +48,7 @@ class _RaftAliases(MetaPathFinder, Loader):
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         package, _, rest = name.partition(".")
-        if package != "raft" or not rest or rest.partition(".")[0] in LAB_MODULES:
+        if package != self._package or not rest or f"{package}.{rest.partition('.')[0]}" in LAB_MODULES:
             return None
         own_name = f"{self._solution}.{rest}"
         parent = importlib.import_module(own_name.rpartition(".")[0]) if "." in rest else sys.modules[self._solution]
@@ -65,9 +66,9 @@ class _RaftAliases(MetaPathFinder, Loader):
 
 
 @contextlib.contextmanager
-def raft_aliases(solution: str) -> Iterator[None]:
+def raft_aliases(solution: str, package: str = "raft") -> Iterator[None]:
     """Let `import raft.x` find the module `x` of the solution, which is loaded under the name `solution`."""
-    finder = _RaftAliases(solution)
+    finder = _RaftAliases(solution, package)
     sys.meta_path.insert(0, finder)
     try:
         yield

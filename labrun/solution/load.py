@@ -20,7 +20,7 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from labrun import HOME
+from labrun.lab_files import HOME
 from labrun.solution import package_names
 from labrun.solution.imports import any_normalization, raft_aliases
 from labrun.solution.locate import FILE_NAMES, SERVICE, Solution, SolutionError, imported_by
@@ -58,7 +58,8 @@ def loaded(solution: Solution) -> Iterator[ModuleType]:
     """Execute the solution, and remove it from `sys.modules` at the end. Raises SolutionError if it does not load."""
     before = dict(sys.modules)
     try:
-        with importable(solution), raft_aliases(solution.name):
+        own_kvraft = raft_aliases(solution.name, "kvraft") if solution.replaces_kvraft else nullcontext()
+        with importable(solution), raft_aliases(solution.name), own_kvraft:
             module = _execute(solution)
             check_offers(module, solution)
             yield module

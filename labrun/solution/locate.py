@@ -19,18 +19,15 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun import HARNESS, HOME, PACKAGES, SERVICE_HARNESS, TESTS
+from labrun.lab_files import HARNESS, HOME, PACKAGES, REFERENCE_RAFT, SERVICE_HARNESS, TESTS
 
 __tracebackhide__ = True
 
 NAME, SERVICE = "solution", "service"  # the names of modules that are loaded from a file
 FILE_NAMES = (NAME, SERVICE)
-SHIPPED = HOME / "raft" / "raft.py"
-HARNESS_FILES = {
-    HOME / f"{name.replace('.', '/')}.py"
-    for name in ("raft.__init__", "raft._harness.__init__", "raft._harness.released_names", *HARNESS, *SERVICE_HARNESS)
-}
-HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade") if name != "raft")]
+SHIPPED = REFERENCE_RAFT
+HARNESS_FILES = {HOME / f"{name.replace('.', '/')}.py" for name in ("raft.__init__", *HARNESS, *SERVICE_HARNESS)}
+HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade", "raft/_harness") if name != "raft")]
 PACKAGE_FOLDERS = {"site-packages", "dist-packages"}
 MAX_NAMES = 1000  # of imported modules that `likely_files` looks for: a submission may import any number
 
@@ -56,6 +53,11 @@ class Solution:
     def place(self) -> Path:
         """Its file, or a package's folder."""
         return self.root if self.package else self.file
+
+    @property
+    def replaces_kvraft(self) -> bool:
+        """Whether this is a service from another copy of the lab, for which `kvraft.common` is its own module."""
+        return self.name == SERVICE and self.root.name == "kvraft" and self.root != HOME / "kvraft"
 
     @property
     def folders(self) -> list[Path]:

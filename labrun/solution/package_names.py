@@ -21,7 +21,7 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
-from labrun import HOME, PACKAGES
+from labrun.lab_files import HOME, PACKAGES
 from labrun.solution.imports import LOADERS
 
 

@@ -31,7 +31,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from labrun import HOME, PACKAGES
+from labrun.lab_files import HOME, PACKAGES, RAFT_SKELETON, REFERENCE_RAFT
 from labrun.sanitize import shown
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
@@ -46,6 +46,7 @@ RELEASED_FILES = {
     *("621bb6fafd2396e2", "baabbae43d17c4d4"),  # 97a521f
     *("349c9c954ffe0141", "a590aa2c0b08ede4"),  # 79d03a1
     *("194eb583a27f789a", "ce1ee639d49d724b"),  # b7ef8d7
+    *("c5ca56a30c7c2f68", "ce1ee639d49d724b"),  # e33de1a
 }
 """How the SHA-256 of the skeleton and of the reference Raft begins in each release. Students keep their copies."""
 
@@ -137,7 +138,7 @@ def _shape(tree: ast.AST) -> tuple[object, ...]:
 
 @functools.cache
 def _shipped_shapes() -> set[tuple[object, ...]]:
-    files = [HOME / "raft" / name for name in ("raft.py", "skeleton.py")]
+    files = [REFERENCE_RAFT, RAFT_SKELETON]
     return {_shape(ast.parse(file.read_bytes())) for file in files if file.is_file()}
 
 

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
+from labrun.parts import is_service_test
 from labrun.solution.locate import SERVICE, Solution, SolutionError
 
 __tracebackhide__ = True
@@ -17,11 +18,6 @@ __tracebackhide__ = True
 # What only tests of this lab's service use, and what only tests of a Raft use
 _OF_SERVICE = re.compile(rb"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(")
 _OF_RAFT = re.compile(rb"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b")
-
-
-def is_service_test(test: str) -> bool:
-    """Whether a test's name belongs to lab 3."""
-    return test.endswith(("3A", "3B"))
 
 
 def uses_service(file: Path) -> bool:

@@ -86,6 +86,11 @@ def load_solution(world: World, solution: Solution) -> ModuleType:
     """Execute the solution in a world, inside `labrun.solution.importable`. Raises SolutionError."""
     raft = world.import_module("raft")
     raft.__path__ = [*raft.__path__, str(solution.file.parent)]  # for `from raft.messages import ...`
+    if solution.replaces_kvraft:
+        kvraft = world.import_module("kvraft")
+        for name in ("kvraft.api", "kvraft._harness"):  # before the service's own copies can hide them
+            world.import_module(name)
+        kvraft.__path__ = [str(solution.root), *kvraft.__path__]
     try:
         from_file = solution.name in FILE_NAMES
         module = world.load(solution.name, solution.file) if from_file else world.import_module(solution.name)

@@ -6,11 +6,10 @@ passed. Without it, the rules are checked after the trial, from its journal, to 
 
 from __future__ import annotations
 
+from labrun.parts import must_save_state
 from labwatch import Broken, Journal, Monitor
 
 __tracebackhide__ = True
-
-DURABLE = ("2C", "2D", "3A", "3B")  # parts in which servers must save their state before they answer
 
 
 class PaperBroken(Exception):
@@ -28,7 +27,7 @@ class RuleCheck:
 
     def __init__(self, journal: Journal, test: str, *, virtual: bool) -> None:
         self._journal = journal
-        self._rules = Monitor(durable=test.endswith(DURABLE), virtual=virtual)
+        self._rules = Monitor(durable=must_save_state(test), virtual=virtual)
 
     @classmethod
     def live(cls, journal: Journal, test: str, *, virtual: bool) -> RuleCheck:

@@ -21,6 +21,8 @@ from labgrade.base.policy import Grading
 from labgrade.handout import contents as handout
 from labgrade.handout.contents import Handout
 from labgrade.handout.handout_pages import for_handout
+from labrun.lab_files import SOLUTIONS
+from labrun.version import lab_version
 from support.fork_server import run_module
 
 
@@ -45,6 +47,22 @@ def test_handout_contains_the_skeleton_and_no_solution(tree: Path) -> None:
     assert not {"labgrade", "tests/harness/broken", "tests/harness/staff/solutions/styles", ".git", ".ci"} & names
     for path in tree.rglob("*.py"):
         assert "becomeLeader" not in path.read_text(), path
+
+
+def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None:
+    def version() -> str:
+        command = [sys.executable, "-c", "from labrun.version import lab_version; print(lab_version())"]
+        return subprocess.run(command, cwd=tree, capture_output=True, text=True, check=True).stdout.strip()
+
+    tree = tmp_path / "tree"
+    Handout("2A", harness=False).make(tree)
+    for name in (*SOLUTIONS, "raft/delays.py"):
+        (tree / name).write_text("# the student's own")
+    config = tree / "raft/config.py"
+    config.write_bytes(config.read_bytes().replace(b"\n", b"\r\n"))  # as Git for Windows does
+    assert version() == lab_version()
+    (tree / "tests/test_2a.py").write_text("")
+    assert version() != lab_version()
 
 
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:

@@ -24,6 +24,7 @@ from labgrade.running import batch
 from labgrade.running.batch import Counts
 from labgrade.running.progress import Progress
 from labgrade.worker.run_folder import Run
+from labrun.lab_files import SOLUTIONS
 from labrun.record import Record
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox, trouble
@@ -254,6 +255,7 @@ def records_of(folder: Path) -> dict[int, dict[str, Any]]:
 KILLED = """
 import os, signal, sys
 from labgrade import batch, block_runner
+from labrun.lab_files import SOLUTIONS
 from labgrade.__main__ import main
 from labgrade.store.trial_results import Graded
 
@@ -362,11 +364,37 @@ def test_lab_3_service_is_graded_with_its_own_raft(tmp_path: Path, monkeypatch: 
         shutil.copytree(REPOSITORY / "kvraft", tmp_path / f"{name}/kvraft", ignore=shutil.ignore_patterns("skeleton"))
         (tmp_path / name / "raft.py").write_text((STYLES / "conditions.py").read_text())
     (tmp_path / "gus/kvraft/client.py").unlink()
+    clerk = tmp_path / "fay/kvraft/client.py"  # `kvraft.common` is fay's own file, as in her handout
+    clerk.write_text(clerk.read_text().replace("from .common import", "from kvraft.common import"))
     command = ["grade", f"{tmp_path}/fay", f"{tmp_path}/gus", "-m", "3A", "--sim", "--trials", "1", "--seed", "1"]
     assert main([*command, "--out", str(tmp_path / "out")]) == 0
     grades = grades_of(tmp_path / "out")
     assert (grades["fay"]["score"], grades["gus"]["score"]) == (10, 0)
     assert grades["gus"]["reason"].startswith("there is no folder with a server.py and a client.py")
+
+
+READS_SOLUTIONS = """
+from pathlib import Path
+
+def Make(*arguments):
+    read = []
+    for name in {files!r}:
+        try:
+            read += [name] if Path({home!r}, name).read_bytes() else []
+        except OSError:
+            pass
+    raise ValueError(f"read {{read}}")
+"""
+
+
+@pytest.mark.usefixtures("one_test")
+@needs_sandbox
+def test_submission_cannot_read_any_solution_file(tmp_path: Path) -> None:
+    files = [*SOLUTIONS, str((STYLES / "ticker.py").relative_to(REPOSITORY)), "raft/api.py"]
+    (tmp_path / "spy.py").write_text(READS_SOLUTIONS.format(files=files, home=str(REPOSITORY)))
+    assert main(["grade", str(tmp_path / "spy.py"), "--sim", "--trials", "1", "--out", str(tmp_path / "out")]) == 0
+    failure = grades_of(tmp_path / "out")["spy"]["tests"][0]["failures"][0]
+    assert "ValueError: read ['raft/api.py']" in failure["message"]
 
 
 # A Raft in which only the server leads that finds no file of another server.

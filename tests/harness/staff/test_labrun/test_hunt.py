@@ -17,7 +17,6 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.command_line.options import Amount
-from labrun.command_line.settings import PARTS
 from labrun.hunt import search
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.generate import KINDS, from_pattern, generate, pattern_scenarios, smaller
@@ -25,6 +24,7 @@ from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Pattern, b
 from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
 from labrun.hunt.search import Hunt
 from labrun.hunt.situations import Situation
+from labrun.parts import PARTS
 from labrun.solution import locate
 from labrun.solution.service import find_service
 from staff.support.paths import SOLUTIONS

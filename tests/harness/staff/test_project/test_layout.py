@@ -20,7 +20,7 @@ FOLDERS = {
     "labwatch": ["journal message_fields", "raft_rules source", "views", "picture causes"],
     "labwatch.causes": ["common pointers", "lab2", "lab3"],
     "labrun": [
-        "check_python lab_files library_folders moved_modules record report sanitize scoring trials_table version",
+        "check_python lab_files library_folders moved_modules parts record report sanitize scoring trials_table version",
         "solution",
         "command_line watchers",
         "trials",

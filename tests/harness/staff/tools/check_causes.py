@@ -28,9 +28,10 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
+from labrun.parts import is_service_test  # noqa: E402
 from labrun.record import message_of, without_numbers  # noqa: E402
 from labrun.solution import locate  # noqa: E402
-from labrun.solution.service import find_service, is_service_test  # noqa: E402
+from labrun.solution.service import find_service  # noqa: E402
 from labrun.trials.evidence import causes_of  # noqa: E402
 from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
 from labrun.watchers.rule_check import RuleCheck  # noqa: E402

@@ -11,9 +11,9 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.command_line.settings import PARTS, SERVICE_PARTS
+from labrun.parts import PARTS, SERVICE_PARTS, is_service_test
 from labrun.solution.locate import SHIPPED, Solution, find
-from labrun.solution.service import files_of_service, find_service, is_service_test
+from labrun.solution.service import files_of_service, find_service
 
 from .changes import Change, find_changes
 
