@@ -17,7 +17,6 @@ of the harness.
 
 from __future__ import annotations
 
-import sys
 import threading
 import traceback
 from collections.abc import Callable
@@ -33,6 +32,7 @@ from labrun.watchers.interruption import make_interruptible
 from labrun.watchers.open_calls import Call, OpenCalls
 from labsim.scheduler.spin_watchdog import in_debugger
 from labsim.scheduler.thread_dump import is_library
+from raft._harness.frames import copy_frames
 from raft._harness.thread_report import describe_hang
 from raft._harness.threads import Stacks
 from raft.config import LabFailure, Trial
@@ -66,6 +66,12 @@ def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
 def hanging_call(function: str, threads: str) -> LabFailure:
     """Return the failure for a call that has not returned, with a description of the threads that it waits for."""
     return LabFailure(f"{function} has not returned for {PATIENCE:g} s", threads, cause="deadlock")
+
+
+def _is_debugging() -> bool:
+    """Whether any thread is at a debugger's prompt."""
+    frames = copy_frames((thread.ident for thread in threading.enumerate()), with_locals=False)
+    return any(map(in_debugger, frames.values()))
 
 
 class Watchdog:
@@ -110,7 +116,7 @@ class Watchdog:
     def _count_time(self) -> None:
         calls = self._calls.now()
         is_overdue = any(call.seconds >= OVERDUE * PATIENCE for call in calls)
-        if not (is_overdue and any(map(in_debugger, sys._current_frames().values()))):
+        if not (is_overdue and _is_debugging()):
             for call in calls:
                 call.seconds += INTERVAL
 

@@ -11,13 +11,12 @@ from __future__ import annotations
 
 import contextvars
 import signal
-import sys
 import threading
-import traceback
 from collections.abc import Callable
-from types import FrameType, TracebackType
+from types import FrameType
 from typing import Any, Protocol
 
+from raft._harness.frames import copy_frames, traceback_of
 from raft._harness.leaks import end_threads
 from raft.config import Trial
 
@@ -81,13 +80,14 @@ class InOwnThread:
         name = threading.current_thread().name  # so that messages are the same on all systems
         thread = threading.Thread(target=context.run, args=(self._call, test), name=name, daemon=True)
         thread.start()
+        ident = thread.ident or 0
         try:
             while not self._ended.wait(POLL):
                 if self._is_interrupted:
                     self._is_interrupted = False
-                    self._check(thread.ident or 0, _frame_of(thread))
+                    self._check(ident, copy_frames([ident], with_locals=False).get(ident))
         except BaseException as error:  # the Check's, Ctrl-C or pytest-timeout's
-            self._abandon(thread, error.with_traceback(_traceback_to(_frame_of(thread))))
+            self._abandon(thread, error.with_traceback(traceback_of(ident)))
             raise
         if self._error is not None:
             raise self._error
@@ -111,15 +111,3 @@ class InOwnThread:
         end_threads([thread], lambda: [thread] if thread.is_alive() else [])
         for trial in reversed(trials):
             trial.clean_up(error)
-
-
-def _frame_of(thread: threading.Thread) -> FrameType | None:
-    return sys._current_frames().get(thread.ident or 0)
-
-
-def _traceback_to(innermost: FrameType | None) -> TracebackType | None:
-    """Return the traceback that an exception would have if it were raised in this frame."""
-    tb = None
-    for frame, line in traceback.walk_stack(innermost) if innermost else ():
-        tb = TracebackType(tb, frame, frame.f_lasti, line)
-    return tb

@@ -19,7 +19,7 @@ import contextlib
 import gc
 import sys
 from collections.abc import Iterable, Iterator
-from types import FrameType
+from types import FrameType, TracebackType
 from typing import Any, cast
 
 # The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
@@ -55,6 +55,18 @@ def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> di
         stacks = {ident: _stack_from(frame) for ident, frame in frames.items() if ident in wanted}
         frames.clear()  # it contains this frame, and would keep all others alive in a cycle
         return {ident: _copy_stack(stack, with_locals) for ident, stack in stacks.items() if stack}
+
+
+def traceback_of(ident: int) -> TracebackType | None:
+    """Return the traceback that an exception would have if a thread raised it now.
+
+    A traceback cannot contain copies. So read its variables only after the thread has ended, or while it is stuck.
+    """
+    tb = None
+    with _copying, _no_garbage_collection(), _other_threads_paused():
+        for frame in _stack_from(sys._current_frames().get(ident)):
+            tb = TracebackType(tb, frame, frame.f_lasti, frame.f_lineno or 0)
+    return tb
 
 
 def _stack_from(frame: FrameType | None) -> list[FrameType]:
