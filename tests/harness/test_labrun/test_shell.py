@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
+from conftest import REPOSITORY
+from labrun import PACKAGES, TESTS
 from labrun.command_line import shell
 
 WORDS = [
@@ -51,3 +55,20 @@ def test_usual_words_have_one_form_for_all_shells(windows: bool) -> None:
 )
 def test_paths_on_windows(word: str, written: str) -> None:
     assert shell.join([word], windows=True) == written
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(("option", "test"), [("--sim", "TestReElection2A"), ("--hunt", "TestHunt2A")])
+def test_lab_finds_its_tests_below_a_folder_with_brackets(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, option: str, test: str
+) -> None:
+    home = tmp_path / "R&D [1]"
+    for name in PACKAGES:
+        shutil.copytree(REPOSITORY / name, home / name)
+    for folder in ("tests", "mine"):
+        (home / folder).mkdir()
+    shutil.copy(TESTS / "test_2a.py", home / "tests")
+    (home / "pytest.ini").touch()
+    monkeypatch.setenv("PYTHONPATH", str(home))
+    command = [sys.executable, "-m", "pytest", "-p", "no:hypothesispytest", "-q", "--collect-only", "-m", "2A", option]
+    assert test in subprocess.run(command, cwd=home / "mine", capture_output=True, text=True).stdout
