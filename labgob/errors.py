@@ -1,6 +1,16 @@
-"""The exception and the warning of labgob."""
+"""The exception and the warning of labgob, and the count of mistakes."""
 
 from __future__ import annotations
+
+import sys
+import threading
+import warnings
+
+import labgob
+
+__tracebackhide__ = True  # a failure points at the line that called, not in here
+
+_counting = threading.Lock()  # guards labgob.errorCount
 
 
 class LabgobError(Exception):
@@ -21,3 +31,21 @@ class LabgobWarning(UserWarning):
     def __init__(self, message: str, kind: str = "", cls: str = "", field: str = "") -> None:
         super().__init__(message)
         self.kind, self.cls, self.field = kind, cls, field
+
+
+def warn(warning: LabgobWarning, *, silent: bool = False) -> None:
+    """Count a mistake and, unless `silent`, issue the warning at the line that called labgob or labrpc.
+
+    Frames of modules that set `__tracebackhide__` are skipped, as they belong to the harness.
+    """
+    with _counting:
+        labgob.errorCount += 1
+    if silent:
+        return
+    depth, frame = 1, sys._getframe()
+    while frame.f_back and (
+        frame.f_globals["__name__"].partition(".")[0] in ("labgob", "labrpc")
+        or frame.f_globals.get("__tracebackhide__")
+    ):
+        depth, frame = depth + 1, frame.f_back
+    warnings.warn(warning, stacklevel=depth)

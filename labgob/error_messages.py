@@ -1,0 +1,64 @@
+"""The messages for values that cannot be encoded or decoded. Each names the field, as in `$.Entries[2].Term`."""
+
+from __future__ import annotations
+
+import dataclasses
+import typing
+from typing import Any
+
+from labgob.annotations import field_types, is_foreign, is_named_tuple, name_of, without_none
+from labgob.packing import encoder, pack_value, packer, registered, same, struct_packer
+
+__tracebackhide__ = True  # a failure points at the line that called, not in here
+
+
+def describe_unencodable(value: Any, error: Exception) -> str:
+    """Say which part of a value has raised `error` when it was encoded, and what to write instead."""
+    path, part, annotation = _find_unencodable(value, "$", None)
+    remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"
+    problem = f"holds {name_of(type(part))}, which no message can carry{remedy} ({error})"
+    if isinstance(error, OverflowError):
+        problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
+    elif annotation is list:
+        problem = f"contains {name_of(type(part))}: write `list[{type(part).__name__}]`, not `list`"
+    return f"labgob: cannot encode {name_of(type(value))}: {path} {problem}"
+
+
+def describe_undecodable(T: Any, error: Exception, path: str = "$") -> str:
+    """Complete msgspec's `error` about the field `path` of a `T`. msgspec knows only the end of the path, or none."""
+    text = str(error)
+    if "`InitVar`" in text:
+        text += ": pass this value to a function that creates the message"
+    text = text.replace(" - at `$", f" - at `{path}", 1) if " - at `$" in text else f"{text} - at `{path}`"
+    return f"labgob: cannot decode {name_of(T)}: {text}"
+
+
+def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
+    """Find the first part of a value that cannot be encoded, for an error message.
+
+    `hint` is the annotation of `value`, or None. Returns the path of the part, the part, and None. If the part is a
+    dataclass instance in a plain `list`, returns the path of the list, the instance, and `list`.
+    """
+    hint = without_none(hint)
+    arguments = [argument for argument in typing.get_args(hint) if argument is not ...]
+    of_element = None if hint is None else (arguments or [Any])[-1]
+    parts: list[tuple[str, Any, Any]] = []
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        hints = field_types(type(value))
+        parts = [(f"{path}.{name}", getattr(value, name), hints[name]) for name in struct_packer(type(value)).public]
+    elif isinstance(value, dict):
+        parts = [(f"{path}[{key!r}]", part, of_element) for key, part in value.items()]
+    elif isinstance(value, (list, tuple, set)):
+        parts = [(f"{path}[{i}]", part, of_element) for i, part in enumerate(value)]
+    for where, part, of_part in parts:
+        try:
+            pack = pack_value if of_part is None else packer(of_part) or same
+            encoder.encode(pack(part))
+        except (TypeError, ValueError, OverflowError):
+            is_entry = dataclasses.is_dataclass(part) or is_named_tuple(type(part)) or is_foreign(type(part))
+            if hint is list and is_entry and type(part) not in registered.values():
+                return path, part, list
+            return _find_unencodable(part, where, of_part)
+        except RecursionError:
+            return where, part, None
+    return path, value, None

@@ -1,0 +1,270 @@
+"""Pack values: turn objects into what msgspec encodes.
+
+msgspec encodes, decodes and checks types. Before it encodes a value, two things must happen: private, undeclared and
+zero fields are left out, and in an `Any`, types that msgpack does not have are marked. `packer(T)` returns the function
+that does this for values of type T, or None if there is nothing to do, so that plain data costs nothing.
+"""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import functools
+import types
+import typing
+from collections import abc
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+from msgspec.msgpack import Ext
+
+from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, without_names, without_none
+from labgob.errors import LabgobWarning, warn
+
+__tracebackhide__ = True  # a failure points at the line that called, not in here
+
+ZERO_TYPES = (bool, int, float, str, bytes, list, tuple, dict, set, frozenset, type(None))
+_PLAIN = frozenset({type(None), bool, float, str, bytes})
+_ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
+TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
+
+registered: dict[str, type] = {}
+"""The dataclasses that a field typed `Any` may hold, by the names under which they travel."""
+
+encoder = msgspec.msgpack.Encoder()
+
+
+class StructPacker:
+    """How to send instances of a dataclass `Entry`, or of `Entry[int]`. Creating it warns about private fields."""
+
+    def __init__(self, T: Any) -> None:
+        self.T = T
+        self.cls = cls = typing.get_origin(T) or T
+        names = [f.name for f in dataclasses.fields(cls)]
+        self.public = [name for name in names if not name.startswith("_")]
+        self._declared = frozenset(names)
+        # An instance whose __dict__ has this length holds no other attributes than the fields to send.
+        self._length = len(names) if len(self.public) == len(names) else -1
+        self._undeclared: set[str] = set()  # attributes that were warned about
+        if T is not cls:
+            self._undeclared = struct_packer(cls)._undeclared  # `Entry` has the warnings for `Entry[int]`
+            return
+        _warn_if_private(cls, names)
+
+    @functools.cached_property
+    def _fields(self) -> list[tuple[str, type | None, Callable[[Any], Any] | None]]:
+        """For each field to send: its name, the type of its default if that is a zero value, and its packer.
+
+        Computed at first use, because a dataclass may contain itself.
+        """
+        hints = field_types(self.T)
+        defaults = {
+            f.name: f.default if f.default_factory is dataclasses.MISSING else f.default_factory()
+            for f in dataclasses.fields(self.cls)
+        }
+        zero_types = {name: type(default) for name, default in defaults.items() if _is_zero(default)}
+        return [(name, zero_types.get(name), packer(hints[name])) for name in self.public]
+
+    def pack(self, value: Any) -> Any:
+        """Return the fields to send, by name. A value of another class is packed as such; the receiver checks it."""
+        if type(value) is not self.cls:
+            return pack_value(value)
+        held: Any = getattr(value, "__dict__", ())
+        if len(held) != self._length:
+            for name in held:
+                self._warn_if_undeclared(name)
+            held = {name: getattr(value, name) for name in self.public}
+        packed = {}
+        for name, zero_type, pack in self._fields:
+            field = held[name]
+            if field or type(field) is not zero_type:  # the exact type: False is sent if the default is 0
+                packed[name] = pack(field) if pack is not None else field
+        return packed
+
+    def _warn_if_undeclared(self, name: str) -> None:
+        if name in self._declared or name in self._undeclared:
+            return
+        # Python itself stores the value of a cached_property, and the type T of `Message[T]()`. They need not be sent.
+        if hasattr(getattr(self.cls, name, None), "__get__") or name == "__orig_class__":
+            return
+        self._undeclared.add(name)
+        remedy = "declare it in the class to have it sent"
+        if name in vars(self.cls):
+            value = vars(self.cls)[name]
+            remedy = f"in the class it has no type: write `{name}: {type(value).__name__} = {value!r:.40}`"
+        message = (
+            f"labgob error: undeclared field {name} of {self.cls.__name__} "
+            f"in RPC or persist/snapshot will break your Raft ({remedy})"
+        )
+        warn(LabgobWarning(message, "undeclared", self.cls.__name__, name))
+
+
+def _warn_if_private(cls: type, names: list[str]) -> None:
+    for name in names:
+        if name.startswith("_"):
+            message = (
+                f"labgob error: private field {name} of {cls.__name__} in RPC or persist/snapshot will break your Raft"
+            )
+            warn(LabgobWarning(message, "private", cls.__name__, name))
+
+
+def _is_zero(value: Any) -> bool:
+    return not value and type(value) in ZERO_TYPES
+
+
+@functools.lru_cache(maxsize=256)  # bounded, because each trial loads new classes
+def struct_packer(T: Any) -> StructPacker:
+    return StructPacker(T)
+
+
+@functools.lru_cache(maxsize=256)
+def packer(hint: Any) -> Callable[[Any], Any] | None:
+    """Return the function that packs values with this annotation, or None if msgspec can encode them as they are."""
+    hint = without_names(without_none(without_names(hint)))  # each packer accepts None
+    kind = kind_of(hint)
+    if kind in (Any, object, abc.Hashable):
+        return _pack_any
+    if isinstance(kind, type) and dataclasses.is_dataclass(kind):
+        return struct_packer(hint).pack
+    if isinstance(hint, typing.TypeVar) and not hint.__constraints__:
+        return pack_alone
+    if is_named_tuple(kind) or typing.is_typeddict(kind):
+        return functools.partial(_pack_items, hint)
+    if is_foreign(kind):
+        return functools.partial(_pack_foreign, hint)
+    if kind in (typing.Union, types.UnionType):
+        if Any in typing.get_args(hint):
+            return _pack_any
+        return pack_value if any(map(packer, typing.get_args(hint))) else None
+    if kind in _ARRAYS:
+        packers = [packer(arm) for arm in typing.get_args(hint) or [Any] if arm is not ...]
+        if not any(packers):
+            return None
+        if len(packers) == 1:
+            pack = packers[0] or same
+            return lambda value: [pack(v) for v in value] if isinstance(value, _ARRAYS) else value
+        return lambda value: (
+            [(p or same)(v) for p, v in zip(packers, value, strict=True)]
+            if isinstance(value, (tuple, list)) and len(value) == len(packers)
+            else value
+        )
+    if kind is dict:
+        pack_item = packer((typing.get_args(hint) or (Any, Any))[1]) or same
+        return lambda value: {k: pack_item(v) for k, v in value.items()} if isinstance(value, dict) else value
+    return None
+
+
+def _pack_foreign(T: Any, value: Any) -> Any:
+    """Pack the fields of a value for which `is_foreign` holds, in a copy, so that the options of its class apply."""
+    packers = [(name, pack) for name, pack in _item_packers(T).items() if pack is not same]
+    if not packers or type(value) is not (typing.get_origin(T) or T):
+        return value
+    packed = copy.copy(value)
+    put = msgspec.structs.force_setattr if isinstance(value, msgspec.Struct) else object.__setattr__
+    for name, pack in packers:
+        put(packed, name, pack(getattr(value, name)))
+    return packed
+
+
+@functools.lru_cache(maxsize=256)
+def _item_packers(T: Any) -> dict[str, Callable[[Any], Any]]:
+    """The packer of each item of a NamedTuple or TypedDict, or of a class of attrs or msgspec, by name."""
+    cls, hints = typing.get_origin(T) or T, field_types(T)
+    if of_attrs := [field.name for field in getattr(cls, "__attrs_attrs__", ())]:
+        _warn_if_private(cls, of_attrs)
+    names = of_attrs or getattr(cls, "_fields", hints)
+    return {name: packer(hints.get(name, Any)) or same for name in names}
+
+
+def _pack_items(T: Any, value: Any) -> Any:
+    """Pack a value whose annotation is the NamedTuple or TypedDict `T`."""
+    packers = _item_packers(T)
+    if isinstance(value, dict):
+        return {k: packers.get(k, same)(v) for k, v in value.items()}
+    if isinstance(value, (tuple, list)) and len(value) == len(packers):
+        return [pack(v) for pack, v in zip(packers.values(), value, strict=True)]
+    return value
+
+
+def same(value: Any) -> Any:
+    return value
+
+
+def pack_value(value: Any) -> Any:
+    """Pack a value that has no annotation, such as a whole message. The receiver knows its type."""
+    kind: Any = type(value)
+    if kind in _PLAIN or kind is int:
+        return value
+    if hasattr(kind, "__dataclass_fields__"):
+        return struct_packer(kind).pack(value)
+    if kind in _ARRAYS:
+        return [pack_value(v) for v in value]
+    if kind is dict:
+        return {k: pack_value(v) for k, v in value.items()}
+    if is_foreign(kind):
+        return (packer(kind) or same)(value)
+    return _pack_items(kind, value) if is_named_tuple(kind) else value
+
+
+def pack_alone(value: Any) -> Any:
+    """Pack a value that is no message, such as a saved log of tuples. Types travel with it, as in a field typed `Any`.
+
+    Only the receiver knows dataclasses that are not registered, as in `Decode(list[LogEntry])`.
+    """
+    kind: Any = type(value)
+    if kind in _PLAIN:
+        return value
+    if _is_unregistered_dataclass(kind):
+        return struct_packer(kind).pack(value)
+    if kind is list:
+        kinds = set(map(type, value))
+        is_log = len(kinds) == 1 and _is_unregistered_dataclass(kind := kinds.pop())  # a Raft saves it again and again
+        pack = struct_packer(kind).pack if is_log else pack_alone
+        return [pack(v) for v in value]
+    if kind is dict and all(map(_is_plain, value)):
+        return {k: pack_alone(v) for k, v in value.items()}
+    try:
+        return _pack_any(value)
+    except TypeError:  # it contains a dataclass that is not registered, or another type
+        return pack_value(value)
+
+
+def _is_unregistered_dataclass(kind: type) -> bool:
+    return hasattr(kind, "__dataclass_fields__") and kind not in registered.values()
+
+
+def _pack_any(value: Any) -> Any:
+    """Pack a value of a field typed `Any`: its type travels with it. Raises TypeError for an unregistered dataclass."""
+    kind = type(value)
+    if kind in _PLAIN:
+        return value
+    if kind is int:
+        if -(1 << 63) <= value < 1 << 64:
+            return value
+        return Ext(BIG_INT, value.to_bytes(value.bit_length() // 8 + 1, "big", signed=True))
+    if kind is list:
+        return [_pack_any(v) for v in value]
+    if kind is dict:
+        if all(map(_is_plain, value)):
+            return {k: _pack_any(v) for k, v in value.items()}
+        return _ext(DICT, [[_pack_any(k), _pack_any(v)] for k, v in value.items()])
+    if kind is tuple:
+        return _ext(TUPLE, [_pack_any(v) for v in value])
+    if kind is set:
+        return _ext(SET, [_pack_any(v) for v in value])
+    if dataclasses.is_dataclass(kind):
+        for name, known in registered.items():
+            if known is kind:
+                return _ext(STRUCT, [name, struct_packer(kind).pack(value)])
+        raise TypeError(f"a dataclass in a field typed Any must be registered: labgob.Register({kind.__name__})")
+    raise TypeError(f"objects of type {kind.__name__} are not supported")
+
+
+def _is_plain(value: Any) -> bool:
+    """Return whether msgpack has a type for the value."""
+    return type(value) in _PLAIN or (type(value) is int and -(1 << 63) <= value < 1 << 64)
+
+
+def _ext(code: int, value: Any) -> Ext:
+    return Ext(code, encoder.encode(value))

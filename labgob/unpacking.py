@@ -1,0 +1,183 @@
+"""Unpack values: msgspec's decoders for what `packing` has made, and the instances that replies are decoded into."""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import functools
+import threading
+import typing
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from labgob.annotations import field_types, kind_of, without_names
+from labgob.errors import LabgobError, LabgobWarning, warn
+from labgob.packing import BIG_INT, DICT, SET, STRUCT, TUPLE, registered, struct_packer
+
+__tracebackhide__ = True  # a failure points at the line that called, not in here
+
+# msgspec's own errors and UnicodeDecodeError are ValueErrors; TypeError is an annotation that it does not support, or
+# an unhashable key.
+UNDECODABLE = (ValueError, TypeError, OverflowError, RecursionError)
+
+fields_decoder = msgspec.msgpack.Decoder(dict[str, msgspec.Raw])
+_struct_decoder = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw])
+
+
+# --- new objects ---------------------------------------------------------------------------------------------------
+
+# msgspec stores data on a class when it creates the first decoder for it, without a lock. The interpreter crashed when
+# several threads did this at the same time.
+_creating_decoder = threading.Lock()
+
+
+@functools.lru_cache(maxsize=256)
+def decoder(T: Any) -> msgspec.msgpack.Decoder[Any]:
+    with _creating_decoder:
+        return msgspec.msgpack.Decoder(T, ext_hook=_unpack_ext)
+
+
+def _unpack_ext(code: int, data: memoryview) -> Any:
+    if code == BIG_INT:
+        return int.from_bytes(data, "big", signed=True)
+    if code == STRUCT:
+        name, fields = _struct_decoder.decode(data)
+        if name not in registered:
+            raise LabgobError(f"labgob: name not registered for interface: {name!r}; call labgob.Register for its type")
+        return decoder(registered[name]).decode(fields)
+    values = decoder(Any).decode(data)
+    if code == TUPLE:
+        return tuple(values)
+    if code == SET:
+        return set(values)
+    if code == DICT:
+        return dict(values)
+    raise LabgobError(f"labgob: unknown kind of value ({code})")
+
+
+# --- instances that are filled in place ----------------------------------------------------------------------------
+
+
+class StructFiller:
+    """How to create and fill instances of a dataclass. Creating it warns about private fields."""
+
+    def __init__(self, T: Any) -> None:
+        self.T = T
+        self.cls = typing.get_origin(T) or T
+        self.public = struct_packer(T).public
+        self._warned_of_use = False
+
+    @functools.cached_property
+    def decoders(self) -> dict[str, msgspec.msgpack.Decoder[Any]]:
+        hints = field_types(self.T)
+        return {name: decoder(hints[name]) for name in self.public}
+
+    @functools.cached_property
+    def required(self) -> list[tuple[str, Any]]:
+        """The name and annotation of each field without a default."""
+        hints = field_types(self.T)
+        return [
+            (f.name, hints[f.name])
+            for f in dataclasses.fields(self.cls)
+            if f.init and f.default is f.default_factory is dataclasses.MISSING
+        ]
+
+    @functools.cached_property
+    def _defaults(self) -> list[tuple[str, Any]]:
+        """The name of each field to send, with its value in a new instance, unless each caller must choose a value."""
+        new = zero(self.cls)
+        chosen = {
+            name
+            for name, hint in self.required
+            if _zero_value(hint) is None and hint is not Any and type(None) not in typing.get_args(hint)
+        }
+        return [(name, getattr(new, name)) for name in self.public if name not in chosen]
+
+    def warn_if_used(self, instance: Any) -> None:
+        """Warn if a field of the instance does not hold its default. The warning names the first such field."""
+        for name, default in self._defaults:
+            value = getattr(instance, name, None)
+            if value is not default and _differs(value, default, depth=3):
+                silent, self._warned_of_use = self._warned_of_use, True
+                cls = self.cls.__name__
+                message = f"labgob warning: Decoding into a non-default variable/field {cls}.{name} may not work"
+                warn(LabgobWarning(message, "used", cls, name), silent=silent)
+                return
+
+
+@functools.lru_cache(maxsize=256)
+def struct_filler(T: Any) -> StructFiller:
+    return StructFiller(T)
+
+
+def _differs(value: Any, default: Any, depth: int) -> bool:
+    """Compare a value with a default. In nested dataclasses, only the first `depth` levels count, as in Go."""
+    if value is default:
+        return False
+    if dataclasses.is_dataclass(value) and type(value) is type(default):
+        fields = dataclasses.fields(value)
+        return depth > 1 and any(_differs(getattr(value, f.name), getattr(default, f.name), depth - 1) for f in fields)
+    return bool(value != default)
+
+
+def zero(T: type) -> Any:
+    """Return an instance of the dataclass `T` with all fields at their defaults.
+
+    A field without a default gets the zero value of its type, as in Go: `0`, `False`, `""`, an empty container, None
+    for an Optional, the first member of an Enum, and an instance of zero values for a dataclass.
+    """
+    return T(**{name: _zero_value(hint) for name, hint in struct_filler(T).required})
+
+
+def _zero_value(hint: Any) -> Any:
+    kind = kind_of(without_names(hint))
+    if dataclasses.is_dataclass(kind):
+        return zero(typing.cast(type, kind))
+    if isinstance(kind, enum.EnumType):
+        return next(iter(kind), None)
+    if kind in (bool, int, float, str, bytes, list, dict, set, frozenset, tuple):
+        return kind()
+    return None
+
+
+# --- values without their classes ----------------------------------------------------------------------------------
+
+
+def decode_plain(data: bytes | msgspec.Raw) -> Any:
+    """Decode one value without its classes, for tools that show or compare messages. Raises LabgobError.
+
+    A dataclass becomes a dict of the fields that were sent. A set becomes a sorted list, and so do the items of a dict
+    whose keys are not plain values. Equal values have equal results. No code of the solution runs.
+    """
+    try:
+        return _plain_decoder.decode(data)
+    except UNDECODABLE as e:
+        raise LabgobError(f"labgob: cannot decode: {e}") from None
+
+
+@functools.lru_cache(maxsize=256)
+def plain_decoder(raw_list: str, fields: tuple[str, ...]) -> Callable[[bytes], dict[str, Any]]:
+    """Return a faster `decode_plain` for a dataclass with these fields.
+
+    It does not decode the elements of the list in the field `raw_list`, but returns them as msgspec.Raw. Equal bytes
+    are equal elements, so a caller can skip those that it knows. The function raises msgspec's errors, also if the
+    field holds something else than a list.
+    """
+    hints = {name: list[msgspec.Raw] if name == raw_list else Any for name in fields}
+    message: Any = typing.TypedDict("message", hints, total=False)  # type: ignore[misc]
+    decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(message, ext_hook=_unpack_plain_ext)
+    return decoder.decode
+
+
+def _unpack_plain_ext(code: int, data: memoryview) -> Any:
+    if code == BIG_INT:
+        return int.from_bytes(data, "big", signed=True)
+    values = _plain_decoder.decode(data)
+    if code == STRUCT:
+        return values[1]
+    return tuple(values) if code == TUPLE else sorted(values, key=repr)
+
+
+_plain_decoder = msgspec.msgpack.Decoder(ext_hook=_unpack_plain_ext)
