@@ -16,7 +16,8 @@ bytes. The functions are those of the lab's own `labgob`:
 What callers may rely on:
 
 - Dataclasses are matched by field name. A field that the receiver's class does not have is ignored. A field that was
-  not sent keeps its default, or its current value if an instance is filled in place.
+  not sent keeps its default, or its current value if an instance is filled in place. A new instance has all its
+  fields in `vars()`, like one that its constructor has made.
 - As in gob, a field is not sent if it holds the zero value of its type (`0`, `False`, `""`, `b""`, `None`, an empty
   container) and its declared default is that same value. So a reply object that is used for two calls keeps the True
   of the first call when the second reply says False. Elements of containers are always sent, and so is a value that is
@@ -62,8 +63,17 @@ from labgob.annotations import (  # noqa: F401 - earlier releases offer all of t
 )
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
-from labgob.packing import ZERO_TYPES, encoder, pack_alone, packer, registered, struct_packer
-from labgob.unpacking import UNDECODABLE, decode_plain, decoder, fields_decoder, plain_decoder, struct_filler, zero
+from labgob.packing import ZERO_TYPES, encoder, pack_alone, registered, struct_packer
+from labgob.unpacking import (
+    UNDECODABLE,
+    convert,
+    decode_plain,
+    decoder,
+    fields_decoder,
+    plain_decoder,
+    struct_filler,
+    zero,
+)
 
 __all__ = [
     "LabDecoder",
@@ -193,14 +203,12 @@ def decode(data: bytes, T: Any) -> Any:
     if on_decode is not None:
         on_decode(None, len(data))
     try:
-        packer(T)  # warns about fields of T that are never sent
         try:
-            return decoder(T).decode(data)
+            return decoder(T)(data)
         except msgspec.ValidationError:
             if dataclasses.is_dataclass(T):
                 raise
-            # Types that travel with the data, such as those of tuples, do not match annotations until they are decoded.
-            return msgspec.convert(decoder(Any).decode(data), T, builtin_types=(bytes,))
+            return convert(data, T)
     except UNDECODABLE as e:
         raise LabgobError(describe_undecodable(T, e)) from None
 
@@ -221,7 +229,7 @@ def fill(data: bytes, instance: Any) -> Any:
     try:
         for name, value in fields_decoder.decode(data).items():
             if name in decoders:
-                setattr(instance, name, decoders[name].decode(value))
+                setattr(instance, name, decoders[name](value))
     except (*UNDECODABLE, AttributeError) as e:
         path = "$" if name == "$" else f"$.{name}"
         raise LabgobError(describe_undecodable(cls, e, path)) from None

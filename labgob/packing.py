@@ -29,6 +29,9 @@ _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
 TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
 
+Field: typing.TypeAlias = "tuple[str, type | None, Callable[[Any], Any] | None]"
+"""A field to send: its name, the type of its default if that is a zero value, and its packer."""
+
 registered: dict[str, type] = {}
 """The dataclasses that a field typed `Any` may hold, by the names under which they travel."""
 
@@ -46,17 +49,18 @@ class StructPacker:
         self._declared = frozenset(names)
         # An instance whose __dict__ has this length holds no other attributes than the fields to send.
         self._length = len(names) if len(self.public) == len(names) else -1
+        self._has_dict = cls.__dictoffset__ != 0  # not with slots
+        self._fields: list[Field] = []
         self._undeclared: set[str] = set()  # attributes that were warned about
         if T is not cls:
             self._undeclared = struct_packer(cls)._undeclared  # `Entry` has the warnings for `Entry[int]`
             return
         _warn_if_private(cls, names)
 
-    @functools.cached_property
-    def _fields(self) -> list[tuple[str, type | None, Callable[[Any], Any] | None]]:
-        """For each field to send: its name, the type of its default if that is a zero value, and its packer.
+    def _find_fields(self) -> list[Field]:
+        """Compute `_fields`. That waits for the first use, because a dataclass may contain itself.
 
-        Computed at first use, because a dataclass may contain itself.
+        A cached_property would slow down every access to this object, and so the packing of a log.
         """
         hints = field_types(self.T)
         defaults = {
@@ -64,19 +68,20 @@ class StructPacker:
             for f in dataclasses.fields(self.cls)
         }
         zero_types = {name: type(default) for name, default in defaults.items() if _is_zero(default)}
-        return [(name, zero_types.get(name), packer(hints[name])) for name in self.public]
+        self._fields = [(name, zero_types.get(name), packer(hints[name])) for name in self.public]
+        return self._fields
 
     def pack(self, value: Any) -> Any:
         """Return the fields to send, by name. A value of another class is packed as such; the receiver checks it."""
         if type(value) is not self.cls:
             return pack_value(value)
-        held: Any = getattr(value, "__dict__", ())
+        held: Any = value.__dict__ if self._has_dict else ()
         if len(held) != self._length:
             for name in held:
                 self._warn_if_undeclared(name)
             held = {name: getattr(value, name) for name in self.public}
         packed = {}
-        for name, zero_type, pack in self._fields:
+        for name, zero_type, pack in self._fields or self._find_fields():
             field = held[name]
             if field or type(field) is not zero_type:  # the exact type: False is sent if the default is 0
                 packed[name] = pack(field) if pack is not None else field
@@ -237,12 +242,12 @@ def _is_unregistered_dataclass(kind: type) -> bool:
 def _pack_any(value: Any) -> Any:
     """Pack a value of a field typed `Any`: its type travels with it. Raises TypeError for an unregistered dataclass."""
     kind = type(value)
-    if kind in _PLAIN:
-        return value
     if kind is int:
-        if -(1 << 63) <= value < 1 << 64:
+        if value.bit_length() < 64 or -(1 << 63) <= value < 1 << 64:  # the first test is quicker
             return value
         return Ext(BIG_INT, value.to_bytes(value.bit_length() // 8 + 1, "big", signed=True))
+    if kind in _PLAIN:
+        return value
     if kind is list:
         return [_pack_any(v) for v in value]
     if kind is dict:

@@ -14,7 +14,8 @@ import msgspec
 
 from labgob.annotations import field_types, kind_of, without_names
 from labgob.errors import LabgobError, LabgobWarning, warn
-from labgob.packing import BIG_INT, DICT, SET, STRUCT, TUPLE, registered, struct_packer
+from labgob.packing import BIG_INT, DICT, SET, STRUCT, TUPLE, packer, registered, struct_packer
+from labgob.unsent_fields import complete, may_hold_dataclass
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -34,9 +35,25 @@ _creating_decoder = threading.Lock()
 
 
 @functools.lru_cache(maxsize=256)
-def decoder(T: Any) -> msgspec.msgpack.Decoder[Any]:
+def decoder(T: Any) -> Callable[[Any], Any]:
+    """Return the function that decodes bytes as a new `T`. Warns about fields of `T` that are never sent."""
+    packer(T)
     with _creating_decoder:
-        return msgspec.msgpack.Decoder(T, ext_hook=_unpack_ext)
+        decode = msgspec.msgpack.Decoder(T, ext_hook=_unpack_ext).decode
+
+    def decode_and_complete(data: Any) -> Any:
+        value = decode(data)
+        complete((value,))
+        return value
+
+    return decode_and_complete if may_hold_dataclass(T) else decode
+
+
+def convert(data: bytes, T: Any) -> Any:
+    """Decode data that has types of its own, such as tuples. They do not match annotations until they are decoded."""
+    value = msgspec.convert(decoder(Any)(data), T, builtin_types=(bytes,))
+    complete((value,))
+    return value
 
 
 def _unpack_ext(code: int, data: memoryview) -> Any:
@@ -46,8 +63,8 @@ def _unpack_ext(code: int, data: memoryview) -> Any:
         name, fields = _struct_decoder.decode(data)
         if name not in registered:
             raise LabgobError(f"labgob: name not registered for interface: {name!r}; call labgob.Register for its type")
-        return decoder(registered[name]).decode(fields)
-    values = decoder(Any).decode(data)
+        return decoder(registered[name])(fields)
+    values = decoder(Any)(data)
     if code == TUPLE:
         return tuple(values)
     if code == SET:
@@ -70,7 +87,7 @@ class StructFiller:
         self._warned_of_use = False
 
     @functools.cached_property
-    def decoders(self) -> dict[str, msgspec.msgpack.Decoder[Any]]:
+    def decoders(self) -> dict[str, Callable[[Any], Any]]:
         hints = field_types(self.T)
         return {name: decoder(hints[name]) for name in self.public}
 
@@ -128,7 +145,8 @@ def zero(T: type) -> Any:
     A field without a default gets the zero value of its type, as in Go: `0`, `False`, `""`, an empty container, None
     for an Optional, the first member of an Enum, and an instance of zero values for a dataclass.
     """
-    return T(**{name: _zero_value(hint) for name, hint in struct_filler(T).required})
+    required = struct_filler(T).required
+    return T(**{name: _zero_value(hint) for name, hint in required}) if required else T()
 
 
 def _zero_value(hint: Any) -> Any:

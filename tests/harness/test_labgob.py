@@ -775,3 +775,73 @@ def test_registered_entries_of_a_plain_list_work_as_instances_and_as_dicts() -> 
     log = labgob.NewDecoder(io.BytesIO(w.getvalue())).Decode(list)
     assert log == [Saved(0), Saved(2, "x")]
     assert [Saved(**e) for e in log] == [Saved(e.get("Term", 0), e["Command"]) for e in log] == log
+
+
+@dataclass(frozen=True)
+class Sparse:
+    First: int = 0
+    Sent: int = 0
+    Command: Any = None
+
+
+class NamedSparse(NamedTuple):
+    Part: Sparse
+
+
+class KeyedSparse(TypedDict):
+    Part: Sparse
+
+
+class StructOfSparse(msgspec.Struct):
+    Part: Sparse
+
+
+@dataclass
+class Wrapper(Generic[Item]):
+    Part: Item
+
+
+SPARSE = Sparse(Sent=1)
+PLACES: dict[str, tuple[Any, Any, Any]] = {  # the type, a value that contains SPARSE, and how to find it there
+    "alone": (Sparse, SPARSE, lambda v: v),
+    "list": (list[Sparse], [Sparse(1, 1, 1), SPARSE], lambda v: v[1]),
+    "set": (frozenset[Sparse], frozenset({SPARSE}), lambda v: next(iter(v))),
+    "dict of lists": (dict[int, list[Sparse | None]], {1: [None, SPARSE]}, lambda v: v[1][1]),
+    "tuple": (tuple[int, Sparse], (1, SPARSE), lambda v: v[1]),
+    "NamedTuple": (NamedSparse, NamedSparse(SPARSE), lambda v: v.Part),
+    "TypedDict": (KeyedSparse, {"Part": SPARSE}, lambda v: v["Part"]),
+    "Struct": (StructOfSparse, StructOfSparse(SPARSE), lambda v: v.Part),
+    "generic": (Wrapper[Sparse], Wrapper(SPARSE), lambda v: v.Part),
+    "Any": (Any, [(SPARSE,)], lambda v: v[0][0]),
+}
+
+
+@pytest.mark.parametrize(("T", "value", "find"), PLACES.values(), ids=PLACES)
+def test_received_dataclass_has_all_fields_in_vars(T: Any, value: Any, find: Any) -> None:
+    if T is Any:
+        labgob.Register(Sparse)
+    Message = dataclasses.make_dataclass("Message", [("Term", int, 0), ("Part", T, None)])
+    data = labgob.encode(Message(Part=value))
+    args, reply = labgob.decode(data, Message), labgob.fill(data, Message())
+    assert list(vars(args)) == ["Term", "Part"]
+    for received in (args.Part, reply.Part, roundtrip(value, T)):
+        assert list(vars(find(received)).items()) == [("First", 0), ("Sent", 1), ("Command", None)]
+
+
+def test_vars_of_a_received_dataclass_are_those_of_its_constructor() -> None:
+    @dataclass(slots=True)
+    class Slotted:
+        InSlot: int = 0
+
+    @dataclass
+    class Unusual(Slotted):
+        Empty: list[int] = field(default_factory=list)
+        Zero: int = 0
+        NotAssigned: int = field(default=0, init=False)
+        Sent: int = 0
+
+        def __post_init__(self) -> None:
+            self.Sent = abs(self.Sent)
+
+    sent = Unusual(Sent=1)
+    assert list(vars(roundtrip(sent)).items()) == list(vars(sent).items())
