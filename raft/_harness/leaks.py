@@ -88,7 +88,11 @@ def wait_for_threads(running: Running, patience: float, limit: float) -> list[th
 
 
 def warn_of_leaks(leaked: list[threading.Thread]) -> Iterator[str]:
-    """Give a LeakWarning for each line at which threads still run, and yield a line for the log."""
+    """Give a LeakWarning for each line at which threads still run, and yield a line for the log.
+
+    Only the log names the threads. A warning's text depends on nothing but its line of code, so that pytest and the
+    grader show it once for all tests.
+    """
     stacks = Stacks(leaked)
     by_place: dict[Place, list[threading.Thread]] = {}
     for thread in leaked:
@@ -100,9 +104,9 @@ def warn_of_leaks(leaked: list[threading.Thread]) -> Iterator[str]:
         by_place.setdefault(place, []).append(thread)
     for place, threads in by_place.items():
         others = f" (and {len(threads) - 1} others)" if len(threads) > 1 else ""
-        yield f"LEAK {place}{others}"
+        yield f"LEAK thread {stacks.name(threads[0])!r}{others} {place}"
         advice = "Let every loop of a thread look at killed(), and Kill wake each thread that waits"
-        message = f"thread {stacks.name(threads[0])!r}{others} still runs after Kill, {place}. {advice}"
+        message = f"a thread still runs after Kill, {place}. {advice}"
         warnings.warn_explicit(message, LeakWarning, place.file, place.line)
 
 

@@ -46,6 +46,7 @@ class Reports:
         self._trial = trial
         self._now = now
         self._began = 0.0
+        self._leaks: set[str] = set()  # the LeakWarnings so far
 
     def begin_test(self) -> None:
         """All servers have been loaded. Times in messages count from now, because loading takes real time."""
@@ -78,8 +79,11 @@ class Reports:
         if frame.category == "LabgobWarning":
             warning = labgob.LabgobWarning(frame.message, frame.kind, frame.cls, frame.field)
         elif frame.category == "LeakWarning":
-            warning = LeakWarning(f"{name}: {frame.message}")
-            self._note(f"LEAK {warning}")
+            self._note(f"LEAK {name}: {frame.message}")
+            if frame.message in self._leaks:
+                return
+            self._leaks.add(frame.message)
+            warning, name = LeakWarning(frame.message), "isolated servers"  # one warning for all of them
         # Python shows the line of a warning if it can read the file, and must not read one that a submission names.
         file = f"<{name}: {frame.filename}>" if frame.filename else f"<{name}>"
         try:

@@ -621,7 +621,7 @@ def test_hanging_kill_fails(servers: Servers, monkeypatch: pytest.MonkeyPatch) -
         pass
 
 
-def test_threads_running_after_kill_are_reported_by_server(servers: Servers) -> None:
+def test_threads_running_after_kill_get_one_warning_for_their_line(servers: Servers) -> None:
     body = """
         def boot(self):
             for _ in range(1 + self.me):
@@ -633,13 +633,8 @@ def test_threads_running_after_kill_are_reported_by_server(servers: Servers) -> 
         warnings.simplefilter("always")
         with servers.cluster(2, body):
             pass
-    leaks = sorted(str(w.message) for w in caught if w.category is LeakWarning)
-    assert [re.sub(r"/\S*/", "", leak) for leak in leaks] == [
-        f"server {i}: thread 'ticker of {i}'{others} still runs after Kill, in Raft.ticker, raft.py:"
-        f"{leaks[i].partition('raft.py:')[2].partition('.')[0]}. "
-        "Let every loop of a thread look at killed(), and Kill wake each thread that waits"
-        for i, others in ((0, ""), (1, " (and 1 others)"))
-    ]
+    (leak,) = [str(w.message) for w in caught if w.category is LeakWarning]
+    assert re.match(r"a thread still runs after Kill, in Raft.ticker, \S*raft.py:\d+\. Let every loop", leak)
 
 
 def test_labgob_warnings_name_server_and_line(servers: Servers) -> None:

@@ -235,7 +235,7 @@ def test_process_that_a_server_has_started_ends_with_it(
 
 
 def test_thread_that_ignores_kill_is_reported(run: Run) -> None:
-    with pytest.warns(UserWarning, match=r"server 1: thread 'loop' still runs after Kill, in Raft.loop, \S+:\d+"):
+    with pytest.warns(UserWarning, match=r"a thread still runs after Kill, in Raft.loop, \S+:\d+"):
         run(
             "cfg.rafts[1].Start(\"threading.Thread(target=self.loop, name='loop').start()\")",
             server="def loop(self):\n    while True: time.sleep(0.1)",

@@ -299,7 +299,7 @@ def test_warnings_of_passed_trials_are_listed(tmp_path: Path, capsys: pytest.Cap
     (tmp_path / "ann.py").write_text((STYLES / "ticker.py").read_text() + leaks + waits)
     how = [str(tmp_path / "ann.py"), "--sim", "--trials", "2", "--seed", "5"]
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
-    warning = r"\n  ann: TestInitialElection2A: LeakWarning: server \d: thread 'Thread-"  # of the first server to end
+    warning = r"\n  ann: TestInitialElection2A: LeakWarning: a thread still runs after Kill, in wait, "
     assert re.search(f"look at:{warning}", capsys.readouterr().out)
     (mark,) = grades_of(tmp_path / "out")["ann"]["look"]
     assert mark.endswith("(in 2 trials that passed)")

@@ -156,16 +156,16 @@ def test_crash_in_a_low_level_thread_gives_a_warning(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["*RuntimeWarning: Exception ignored in a thread*", "*ZeroDivisionError*"])
 
 
-def test_thread_running_after_kill_is_reported(lab: Lab) -> None:
+@pytest.mark.parametrize("how", ["--sim", pytest.param("--sim --isolate", marks=pytest.mark.release)])
+def test_threads_running_after_kill_get_one_warning_for_their_line(lab: Lab, how: str) -> None:
     lab.variant(
         "    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
         "    def leak(self):\n        while True: time.sleep(0.5)\n"
     )
-    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A")
-    result.assert_outcomes(passed=1, warnings=1)  # the same for all three servers
-    result.stdout.fnmatch_lines(
-        ["*LeakWarning: thread 'leaky' (and 2 others) still runs after Kill, in Raft.leak, */raft.py:*"]
-    )
+    result = lab.run_quick("--raft=raft.py", *how.split())  # one test with three servers, and one with five
+    result.assert_outcomes(passed=2, warnings=2)
+    result.stdout.fnmatch_lines(["*LeakWarning: a thread still runs after Kill, in Raft.leak, */raft.py:*"])
+    assert result.stdout.str().count("still runs after Kill") == 1
 
 
 @pytest.mark.parametrize("options", [["--sim"], ["--sim", "--isolate"], []], ids=" ".join)
