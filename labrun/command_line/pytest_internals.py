@@ -1,7 +1,8 @@
-"""All uses of pytest's private names. If a new version of pytest changes one, only this module needs to follow."""
+"""All uses of private names of pytest and its plugins. If a new version changes one, only this module must follow."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -96,3 +97,43 @@ def hide_percentage(reporter: pytest.TerminalReporter) -> None:
 def show_in_summary_only(report: pytest.TestReport) -> None:
     """Print no full report of a failure, only its line in the short summary."""
     report._pdbshown = True  # type: ignore[attr-defined]
+
+
+# --- pytest-timeout ------------------------------------------------------------------------------------------------
+
+
+def fail_by_timeout(item: pytest.Item, settings: Any) -> None:
+    """Print the stacks of all other threads and fail the test, unless a debugger is active."""
+    __tracebackhide__ = True
+    sys.modules["pytest_timeout"].timeout_sigalrm(item, settings)
+
+
+def exit_by_timeout(item: pytest.Item, settings: Any) -> None:
+    """Print the stacks of all other threads and end the process, unless a debugger is active."""
+    sys.modules["pytest_timeout"].timeout_timer(item, settings)
+
+
+# --- xdist ---------------------------------------------------------------------------------------------------------
+
+
+def never_repeat_crashed_tests(config: pytest.Config) -> None:
+    """Let `--dist loadfile`, `loadscope` and `loadgroup` go on with the next test after a worker has crashed.
+
+    By themselves, they give the same test to each new worker until xdist gives up. The other modes do not.
+    """
+    scheduler = getattr(config.pluginmanager.getplugin("dsession"), "sched", None)
+    if scheduler is None or not hasattr(scheduler, "assigned_work"):
+        return
+
+    def remove_node(node: Any) -> str | None:
+        units: dict[str, dict[str, bool]] = scheduler.assigned_work[node]  # by scope: whether each test has ended
+        crashed = next((test for unit in units.values() for test, ended in unit.items() if not ended), None)
+        for scope, unit in list(units.items()):
+            if crashed in unit:
+                unit[crashed] = True
+            if all(unit.values()):
+                del units[scope]  # older versions would give it to a worker, which would wait for ever
+        type(scheduler).remove_node(scheduler, node)
+        return crashed
+
+    scheduler.remove_node = remove_node

@@ -20,8 +20,10 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder
 from labrun.items import interrupted_trials
-from labrun.record import NodeId, Record, without_numbers
-from labrun.trials_table import counted, repeat_lines, shown_seeds, trials_table
+from labrun.items.failure_text import REPEAT_WITH, FailureTexts
+from labrun.items.trial_tally import TrialTally, list_seeds
+from labrun.record import Kind, NodeId, Record, without_numbers
+from labrun.trials_table import counted, repeat_lines, trials_table
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -32,15 +34,26 @@ class Terminal:
 
     def __init__(self, config: pytest.Config) -> None:
         self.config = config
-        self.records: list[Record] = []
         self.report: Report | None = None  # with --report
+        self._tally = TrialTally()
+        self._failure_texts = FailureTexts()
+        self._undecided: dict[str, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
+        self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
-    def show(self, line: str, nodeid: str, **markup: bool) -> None:
+    @property
+    def records(self) -> list[Record]:
+        return self._tally.records
+
+    def show(self, line: str, nodeid: str) -> None:
         """Print a line about the test `nodeid`, in a single run only. It is never captured."""
+        if get_settings(self.config).trials == 1:
+            self._write(line, nodeid)
+
+    def _write(self, line: str, nodeid: str, **markup: bool) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
-        if reporter is None or get_settings(self.config).trials > 1:
+        if reporter is None:
             return
         pytest_internals.hide_percentage(reporter)  # these lines show the progress, and it looks like a score
         capture = self.config.pluginmanager.getplugin("capturemanager")
@@ -65,11 +78,17 @@ class Terminal:
         except ReportError as e:
             raise pytest.UsageError(str(e)) from None
 
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if existing_settings(self.config):
+            self._tally.expect(item.nodeid for item in session.items)
+
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_node_collection_finished(self, ids: list[str]) -> None:
         """Read the settings if there are lab tests, which only the workers of xdist find out."""
-        if any(map(NodeId.parse, ids)):
+        if not self._has_begun and any(map(NodeId.parse, ids)):
             get_settings(self.config)
+            self._tally.expect(ids)
+            pytest_internals.never_repeat_crashed_tests(self.config)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_logstart(self, nodeid: str) -> None:
@@ -86,19 +105,47 @@ class Terminal:
         if reporter and note:
             reporter.write_line(note, yellow=True)
 
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
+        """Count a trial and complete its failure's text before other plugins see the report. Then show the trial."""
+        if report.when == "call" or not report.passed:
+            self._tally.settle(report.nodeid)
         record: Record | None = getattr(report, "lab", None) or self._record_without_trial(report)
         if record is None:
-            return
+            return (yield)
+        is_news = self._tally.is_news(record)
+        if is_news:
+            self._count(report, record)
+        if report.failed:
+            self._failure_texts.move_advice_into_text(report)
+        yield
+        if is_news:
+            self._show_trial(report, record)
+
+    def _count(self, report: pytest.TestReport, record: Record) -> None:
+        """Add a trial to the tally, and to the files of `--report`."""
+        self._undecided.pop(record.nodeid, None)
+        if self.report and record.passed and self.config.getoption("dist", "no") == "each":
+            self._undecided[record.nodeid] = report
+        elif self.report:
+            record = self.report.add(report, record)
+        self._tally.add(record)
+
+    def _show_trial(self, report: pytest.TestReport, record: Record) -> None:
+        """Print the lines of a single run. With --no-summary, also print the first failed trial of each kind."""
         if hasattr(report, "node"):  # from a worker of xdist
             for line in record.lines:
                 self.show(line, report.nodeid)
-        if report.failed:
-            self.show(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
-            self.show(f"    {record.message}", report.nodeid)
-            for cause in record.causes:
-                self.show(f"    likely cause: {cause}", report.nodeid)
-        self.records.append(self.report.add(report, record) if self.report else record)
+        if not report.failed:
+            return
+        no_summary = self.config.getoption("no_summary", False)
+        if get_settings(self.config).trials > 1 and (not no_summary or record.kind in self._shown_kinds):
+            return
+        self._shown_kinds.add(record.kind)
+        self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
+        causes = [f"likely cause: {cause}" for cause in record.causes]
+        for line in [record.message, *causes, *[f"repeat with: {record.repeat}"] * no_summary]:
+            self._write(f"    {line}", report.nodeid)
 
     def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
         """Make the record of a lab test whose process has ended or whose fixtures have failed."""
@@ -121,9 +168,13 @@ class Terminal:
             message=message,
             repeat=repeat_command(self.config, s, node, self.config.rootpath / report.nodeid.partition("::")[0]),
         )
+        report.sections = [*report.sections, (REPEAT_WITH, record.repeat)]
         return record
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self.report:
+            for report in self._undecided.values():
+                self.report.add(report, report.lab)
         if self.records:
             save_seeds(self.config, get_settings(self.config).seeds, self.records)
         elif not session.testscollected:  # also if pytest has refused a marker such as 3C
@@ -146,10 +197,14 @@ class Terminal:
             return (yield)
         if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
-        with _one_report_of_each_kind(reporter, s) if s and self.records else contextlib.nullcontext():
+        with contextlib.ExitStack() as changed_reports:
+            if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
+                changed_reports.enter_context(self._failure_texts.advice_in_sections())
+            if s and self.records:
+                changed_reports.enter_context(_one_report_of_each_kind(reporter, s))
             yield
         if s and s.trials > 1 and self.records:
-            self._show_trials(reporter)
+            self._show_table(reporter, s)
         interrupted = interrupted_trials.load(self.config)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
@@ -160,13 +215,12 @@ class Terminal:
             failed_first = sorted(self.records, key=lambda r: r.passed)
             self._show_picture(reporter, [*(t.picture for t in interrupted), *(r.picture for r in failed_first)])
 
-    def _show_trials(self, reporter: pytest.TerminalReporter) -> None:
-        """Print the table of trials, and all failures."""
-        seeds = sorted({record.seed for record in self.records})
-        is_range = len(seeds) > 1 and seeds == list(range(seeds[0], seeds[-1] + 1))
-        listed = f"seeds {seeds[0]} to {seeds[-1]}" if is_range else shown_seeds(seeds)
-        reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {listed}")
-        for line in [*trials_table(self.records), "", *repeat_lines(self.records)]:
+    def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
+        """Print the table of trials, the trials that have not run, and all failures."""
+        seeds = {record.seed for record in self.records}
+        reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
+        missing = self._tally.describe_missing(s.seeds)
+        for line in [*trials_table(self.records), *missing, "", *repeat_lines(self.records)]:
             reporter.write_line(line)
 
     def _show_picture(self, reporter: pytest.TerminalReporter, pictures: list[str | None]) -> None:

@@ -16,6 +16,7 @@ import pytest
 
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
+from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH
 from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
@@ -80,7 +81,7 @@ class TrialReport:
         sections = [
             (COLUMNS, self._columns()),
             ("no picture", self._picture_error),
-            ("repeat with", self._record.repeat),
+            (REPEAT_WITH, self._record.repeat),
         ]
         return InterruptedTrial(
             self._record.test, self._record.seed, [s for s in sections if s[1]], self._record.picture
@@ -183,9 +184,9 @@ class TrialReport:
             ("state that servers share without --isolate", "\n".join(shared_state)),
             ("picture", str(picture)),
             ("no picture", self._picture_error),
-            ("likely causes", "\n".join(record.causes)),
+            (LIKELY_CAUSES, "\n".join(record.causes)),
             ("which half?", self._which_half_advice()),
-            ("repeat with", record.repeat),
+            (REPEAT_WITH, record.repeat),
         ]
 
     def _events(self) -> list[str]:

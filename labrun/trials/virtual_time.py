@@ -43,7 +43,7 @@ from labrun.watchers.hang_watchdog import PATIENCE, calls_into, hanging_call
 from labrun.watchers.integrity import Snapshot, check_unchanged
 from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
-from labrun.watchers.refused_calls import replaced
+from labrun.watchers.refused_calls import exit_refused, replaced
 from labrun.watchers.rule_check import RuleCheck
 from labsim import Endless, Patience, Stuck, World
 from labsim.race.report import group_by_line
@@ -109,6 +109,7 @@ class VirtualTrial(TrialRun):
             self.journal.calls = self.calls.examine
         context = ExitStack()
         context.enter_context(replaced(sys, "excepthook", _warn_of_crash))
+        context.enter_context(exit_refused(lambda: self.trial))  # also in repetitions and hunts
 
         def make_config(*args: Any, **kwargs: Any) -> Config:
             nonlocal harness

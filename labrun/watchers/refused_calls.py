@@ -13,6 +13,8 @@ from raft.config import LabFailure, Trial
 
 __tracebackhide__ = True
 
+_exit = os._exit
+
 
 def _fail(trial: Trial | None, failure: LabFailure) -> NoReturn:
     if trial is not None:
@@ -33,9 +35,15 @@ def replaced(owner: Any, name: str, value: object) -> Iterator[None]:
 
 @contextlib.contextmanager
 def exit_refused(current: Callable[[], Trial | None]) -> Iterator[None]:
-    """Let `os._exit` fail the test. It would end the process, and the results of all tests would be lost."""
+    """Let `os._exit` fail the test. It would end the process, and the results of all tests would be lost.
+
+    pytest-timeout may still call it, and so may a process that the solution has forked.
+    """
+    process = os.getpid()
 
     def refuse(status: int) -> NoReturn:
+        if os.getpid() != process or sys._getframe(1).f_globals.get("__name__") == "pytest_timeout":
+            _exit(status)
         message = f"the solution called os._exit({status}), which would end the whole run"
         _fail(current(), LabFailure(message, cause="exit"))
 

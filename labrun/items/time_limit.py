@@ -1,0 +1,72 @@
+"""Let pytest-timeout's method `thread` fail one lab test, as its method `signal` does.
+
+The method `thread` is the default on Windows. It ends the whole process, so the run would lose its report, its table
+and all later tests. This timer interrupts the test instead, and ends the process only if that has no effect.
+"""
+
+from __future__ import annotations
+
+import _thread
+import signal
+import threading
+from types import FrameType
+from typing import Any
+
+import pytest
+
+from labrun.command_line import pytest_internals
+
+__tracebackhide__ = True
+
+GRACE = 60.0  # s for an interrupted test to end; its clean-up waits for Kill and for the solution's threads
+
+# The method `thread` leaves SIGALRM to the user. Windows never sends SIGTERM to a process.
+_SIGNAL = getattr(signal, "SIGVTALRM", signal.SIGTERM)
+
+_RUNNING: pytest.StashKey[_Timer] = pytest.StashKey()
+
+
+def start(item: pytest.Item, settings: Any) -> bool:
+    """Start the timer for an item, given pytest-timeout's settings. Return False if that plugin must use its own."""
+    if settings.method != "thread" or threading.current_thread() is not threading.main_thread():
+        return False
+    item.stash[_RUNNING] = _Timer(item, settings)
+    return True
+
+
+def cancel(item: pytest.Item) -> None:
+    """Stop the item's timer, if it has one."""
+    if _RUNNING in item.stash:
+        item.stash[_RUNNING].cancel()
+        del item.stash[_RUNNING]
+
+
+class _Timer:
+    """A thread that interrupts the main thread at the time limit."""
+
+    def __init__(self, item: pytest.Item, settings: Any) -> None:
+        self._item = item
+        self._settings = settings
+        self._cancelled = threading.Event()
+        self._handler_before = signal.signal(_SIGNAL, self._fail)
+        self._thread = threading.Thread(target=self._wait, name="lab time limit", daemon=True)
+        self._thread.start()
+
+    def cancel(self) -> None:
+        self._cancelled.set()
+        self._thread.join()
+        signal.signal(_SIGNAL, self._handler_before)
+
+    def _wait(self) -> None:
+        if self._cancelled.wait(self._settings.timeout):
+            return
+        if hasattr(signal, "pthread_kill"):
+            signal.pthread_kill(threading.main_thread().ident or 0, _SIGNAL)  # also ends a wait for a lock
+        else:
+            _thread.interrupt_main(_SIGNAL)
+        if not self._cancelled.wait(GRACE):
+            pytest_internals.exit_by_timeout(self._item, self._settings)
+
+    def _fail(self, number: int, frame: FrameType | None) -> None:
+        if not self._cancelled.is_set():
+            pytest_internals.fail_by_timeout(self._item, self._settings)
