@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import pytest
 
-from labrun import TESTS
+from labrun import HOME, TESTS
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS, SERVICE_TEST_FILES, file_of_part
@@ -73,15 +73,66 @@ def is_deselected(config: pytest.Config, test: pytest.Item) -> bool:
 
 
 def choose_paths(config: pytest.Config) -> list[str]:
-    """Return pytest's usual paths if -m and -k may select a lab test there, or else the folder of the lab's own tests.
+    """Return the paths for a command line without any: pytest's usual paths, the lab's own tests, or both.
 
-    Return both if -m selects only scenarios that --hunt has written, unless -k names them.
+    The usual paths count if -m and -k may select a lab test there. A student's tests and saved scenarios run together
+    with the lab's tests. A project's own suite runs in their place.
     """
-    selected = [_read(file) for file in _lab_files(config.args) if _may_select(config, file)]
-    has_others = any(len(_LAB_TEST.findall(source)) > source.count("@pytest.mark.hunt(") for source in selected)
-    if has_others or (selected and (_selecting_words(config.option.keyword) or not config.option.markexpr)):
+    files = list(_lab_files(config.args))
+    selected = [file for file in files if _may_select(config, file)]
+    if not selected:
+        return [str(TESTS)]
+    if any(file.parent == TESTS for file in files):
         return config.args
-    return [*config.args, str(TESTS)] if selected else [str(TESTS)]
+    has_tests = not all(map(_has_only_scenarios, selected))
+    if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, has_tests):
+        return config.args
+    return [*config.args, str(TESTS)]
+
+
+def _has_only_scenarios(file: Path) -> bool:
+    """Whether --hunt has written all lab tests of a file."""
+    source = _read(file)
+    return len(_LAB_TEST.findall(source)) <= source.count("@pytest.mark.hunt(")
+
+
+def _is_suite(config: pytest.Config, files: Sequence[Path]) -> bool:
+    """Whether the files are a project's own suite: it has `testpaths`, a conftest.py, or a file of the lab's names."""
+    folders = {config.invocation_params.dir, *(file.parent for file in files)}
+    return (
+        config.args_source is config.ArgsSource.TESTPATHS
+        or any((folder / "conftest.py").exists() for folder in folders)
+        or any((TESTS / file.name).exists() for file in files)
+    )
+
+
+def _asks_for_labs_tests(config: pytest.Config, has_tests: bool) -> bool:
+    """Whether the command line may mean the lab's tests, too. `has_tests` is False if the folder has only scenarios."""
+    if not any(_may_select(config, file) for file in TESTS.glob("test_*.py")):
+        return False
+    names_solution = get_option(config, "--raft") or get_option(config, "--service") or config.getini("raft")
+    return bool(config.option.markexpr or (has_tests and (config.option.keyword or names_solution)))
+
+
+def is_part_selected(config: pytest.Config) -> bool:
+    """Whether -m names a part, in the lab's own folder or in one that has a lab test or the ini setting `raft`."""
+    if not any(part in config.option.markexpr for part in ALL_PARTS):
+        return False
+    if config.rootpath == HOME:
+        return True
+    has_paths = config.args_source is config.ArgsSource.ARGS
+    return not has_paths and (bool(config.getini("raft")) or any(_lab_files(config.args)))
+
+
+def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> str | None:
+    """A line for a run in which `tests` have replaced the lab's, although the command line has not named them."""
+    is_chosen = config.args_source is config.ArgsSource.ARGS or config.option.keyword or get_option(config, "--hunt")
+    if is_chosen or config.rootpath == HOME or str(TESTS) in config.args:
+        return None
+    of_lab = {name for part in ALL_PARTS for name in names_in_part(part)}
+    if not of_lab.isdisjoint(tests):
+        return None
+    return f"lab: only this folder's own tests have run. To run the lab's tests, add the path {TESTS}"
 
 
 def _may_select(config: pytest.Config, file: Path) -> bool:

@@ -14,7 +14,7 @@ import pytest
 
 from labrun import HOME
 from labrun.command_line import pytest_internals
-from labrun.command_line.collection import explain_empty_selection
+from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import save_seeds
@@ -203,6 +203,8 @@ class Terminal:
             if s and self.records:
                 changed_reports.enter_context(_one_report_of_each_kind(reporter, s))
             yield
+        if self.records and all(record.passed for record in self.records):
+            self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         interrupted = interrupted_trials.load(self.config)

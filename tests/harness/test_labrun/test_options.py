@@ -372,6 +372,44 @@ def test_saved_scenario_does_not_replace_the_labs_tests(lab: Lab) -> None:
     assert collected("-m", "2A", "-k", "TestHunt2A") == {"TestHunt2A"}
 
 
+@pytest.mark.parametrize(
+    ("file", "options"),
+    [
+        ("test_mine.py", ["-m", "2A"]),
+        ("tests/test_mine.py", ["-m", "2A", "-k", "Quick or ReElection"]),
+        ("test_mine.py", [f"--raft={REPOSITORY}/raft/raft.py"]),
+    ],
+)
+def test_students_test_file_does_not_replace_the_labs_tests(lab: Lab, file: str, options: list[str]) -> None:
+    lab.solution(QUICK_TEST, file)
+    assert {"TestQuick2A", "TestReElection2A"} <= collected(*options)
+
+
+def test_part_alone_selects_the_labs_tests_and_the_students(lab: Lab) -> None:
+    lab.solution(QUICK_TEST, "test_mine.py")
+    output = run_module("pytest", "-m", "2A", "--collect-only", "-q").stdout
+    assert "::TestQuick2A" in output
+    assert "::TestReElection2A" in output
+
+
+@needs_whole_lab
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"checks/test_course.py": QUICK_TEST, "checks/conftest.py": ""},
+        {"checks/test_course.py": QUICK_TEST, "pytest.ini": "[pytest]\ntestpaths = checks"},
+        {"tests/test_2a.py": QUICK_TEST},
+    ],
+    ids=["conftest.py", "testpaths", "a name of the lab"],
+)
+def test_courses_suite_replaces_the_labs_tests_and_says_so(lab: Lab, files: dict[str, str]) -> None:
+    for name, text in files.items():
+        lab.solution(text, name)
+    output = run_module("pytest", "-m", "2A", "--sim").stdout
+    assert "= 2 passed in" in output
+    assert "only this folder's own tests have run" in output
+
+
 def test_lab_test_can_be_in_a_file_named_as_in_go(lab: Lab) -> None:
     lab.solution(QUICK_TEST, "raft_test.py")
     assert collected() == {"TestQuick2A", "TestOther2A"}

@@ -167,7 +167,7 @@ def test_custom_lab_test_runs_in_its_folder(pytester: pytest.Pytester) -> None:
         test_mine="import pytest\n\npytestmark = getattr(pytest.mark, '2B')\n\n"
         "def TestMine2B(make_config):\n    with make_config(3) as cfg:\n        cfg.one(1, 3, retry=True)\n        cfg.end()\n"
     )
-    result = run(pytester, "-m", "2B", "--raft", f"{REPOSITORY}/raft/raft.py", "--sim", "--strict-markers")
+    result = run(pytester, "-m", "2B", "--raft", f"{REPOSITORY}/raft/raft.py", "--sim", "--strict-markers", "-kMine")
     result.assert_outcomes(passed=1)
     assert "Warning" not in result.stdout.str()
 
