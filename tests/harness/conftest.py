@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import signal
 import sys
 import time
 from pathlib import Path
@@ -101,6 +102,13 @@ def lab(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Lab:
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:hypothesispytest")  # importing hypothesis takes half of a short run
     return Lab(pytester)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _ctrl_c_not_ignored() -> None:
+    """Let SIGINT work in all processes of the tests, although a shell starts background jobs with it ignored."""
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 @pytest.fixture(autouse=True, scope="module")
