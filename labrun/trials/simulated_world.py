@@ -34,8 +34,19 @@ SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities
 # Wake-up latencies in ns: the minimum, and the mean of the exponentially distributed rest. Without them, late messages
 # and split votes would be rare, and so would the failures that they cause. Go's round trips were measured to take 71 to
 # 1,085 us (median 141 to 256 us), and its sleeps to end 50 us to some ms late. A request and its reply cost one signal
-# each. New threads start so late that RPCs which are sent together overtake each other, as they do with goroutines.
-WAKEUPS = WakeUpLatency(start=(20_000, 600_000), signal=(20_000, 70_000), timer=(50_000, 500_000))
+# each.
+#
+# Python's Thread.start waits for the new thread, which was measured to take at least 140 us. So the RPCs of one Start
+# are usually answered before the next Start, and TestCount2B counts what each commit sends. A few threads start so late
+# that later RPCs overtake theirs. Their share makes the mistakes that need this fail as often as in Go (docs/go.md).
+WAKEUPS = WakeUpLatency(
+    signal=(20_000, 70_000),
+    timer=(50_000, 500_000),
+    starter=(100_000, 70_000),
+    start=(20_000, 50_000),
+    slow_start=(500_000, 1_500_000),
+    slow_share=0.15,
+)
 ENCODE_NS, DECODE_NS = 40, 12  # for each byte, measured on long logs
 
 

@@ -258,6 +258,7 @@ class Shims:
             if thread._started.is_set():
                 raise RuntimeError("threads can only be started once")
             s.start(thread._bootstrap, (), {}, register)
+            s.wait_after_start()
 
         def register(simulated: SimThread) -> None:
             """Do what the new thread does in the library, so that `start` need not wait for it."""

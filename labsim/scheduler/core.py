@@ -71,6 +71,9 @@ class WakeUpLatency:
     start: tuple[int, int] = (0, 0)  # from the start of a thread to the first line of its function
     signal: tuple[int, int] = (0, 0)  # after another thread has woken it
     timer: tuple[int, int] = (0, 0)  # after a sleep, or a timeout
+    starter: tuple[int, int] = (0, 0)  # until `Thread.start` returns to its caller
+    slow_start: tuple[int, int] = (0, 0)  # replaces `start` for a few threads
+    slow_share: float = 0.0  # of the threads, 0 to 1
 
 
 NO_LATENCY = WakeUpLatency()
@@ -137,9 +140,10 @@ class Scheduler:
     __slots__ = (
         "__weakref__", "_by_priority", "_collect_at", "_draws", "_events", "_idle_at", "_latency_bits", "_limit",
         "_lowest_priority", "_next_check", "_patience", "_pool", "_report", "_root", "_signal_latencies",
-        "_start_latencies", "_stretches", "_timer_latencies", "_timers_set", "_until_switch", "_watched", "closed",
-        "current", "event_cost", "failure", "hashed", "left", "locks", "main", "observer", "on_busy", "os_thread",
-        "outside", "over", "ready", "started", "stretch_end", "threads", "timers", "trace", "watched",
+        "_start_latencies", "_starter_latencies", "_stretches", "_timer_latencies", "_timers_set", "_until_switch",
+        "_watched", "closed", "current", "event_cost", "failure", "hashed", "left", "locks", "main", "observer",
+        "on_busy", "os_thread", "outside", "over", "ready", "started", "stretch_end", "threads", "timers", "trace",
+        "watched",
     )  # fmt: skip
 
     def __init__(
@@ -158,7 +162,8 @@ class Scheduler:
             raise ValueError(f"schedule is one of {get_args(Schedule)}, not {schedule!r}")
         self._by_priority = schedule == "pct"
         self._lowest_priority = 0.0
-        self._start_latencies = delays(*latency.start)
+        self._start_latencies = start_delays(latency)
+        self._starter_latencies = delays(*latency.starter)
         self._signal_latencies = delays(*latency.signal)
         self._timer_latencies = delays(*latency.timer)
         self._stretches = stretches(switch)
@@ -442,6 +447,12 @@ class Scheduler:
         self.point("start", thread.name)
         return thread
 
+    def wait_after_start(self) -> None:
+        """Stop the current thread for as long as `Thread.start` takes. Other threads run meanwhile."""
+        if self._starter_latencies:
+            self._set_timer(self.current, self._starter_latencies[self._latency_bits(DELAY_BITS)])
+            self.block(None, None)
+
     def _run_threads(self) -> greenlet:
         """Run the current thread in this greenlet, and then the next ones as long as they are new.
 
@@ -599,13 +610,23 @@ DELAY_BITS = 10  # random bits that choose from a table of delays
 
 
 @lru_cache
-def delays(least: int, mean: int) -> list[int]:
-    """2**DELAY_BITS equally likely delays in ns: `least`, plus an exponentially distributed time with mean `mean`.
+def start_delays(latency: WakeUpLatency) -> list[int]:
+    """A table of delays for new threads, which mixes the usual starts with the slow ones."""
+    slow = round(latency.slow_share * 2**DELAY_BITS)
+    if not slow:
+        return delays(*latency.start)
+    parts = (latency.start, 2**DELAY_BITS - slow), (latency.slow_start, slow)
+    return [delay for times, size in parts for delay in delays(*times, size) or [0] * size]
+
+
+@lru_cache
+def delays(least: int, mean: int, size: int = 2**DELAY_BITS) -> list[int]:
+    """`size` equally likely delays in ns: `least`, plus an exponentially distributed time with mean `mean`.
 
     The table is empty if there is no delay.
     """
     steps = 64  # per mean
-    return [least + n * mean // steps for n in _geometric(1 / steps, 2**DELAY_BITS)] if least or mean else []
+    return [least + n * mean // steps for n in _geometric(1 / steps, size)] if least or mean else []
 
 
 @lru_cache
