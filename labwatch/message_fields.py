@@ -98,6 +98,8 @@ class Message(msgspec.Struct, frozen=True, gc=False):
 
 TYPES = {"votegranted": bool, "success": bool, "entries": list, "command": None}  # None: any. Other fields are int
 
+_COMPARABLE = (int, float, str, bytes, tuple, frozenset)  # comparing other defaults could run code of the solution
+
 
 class Fields:
     """Finds the paper's fields in the messages of one class."""
@@ -111,7 +113,7 @@ class Fields:
         fields = _fields(cls)
         meanings = [_paper_name(f.name) for f in fields]
         for f, name in zip(fields, meanings, strict=True):
-            default = None if f.default is dataclasses.MISSING else f.default
+            default = f.default if issubclass(type(f.default), _COMPARABLE) else None
             if name in FIGURE[kind] and meanings.count(name) == 1:
                 self._places[name] = f.name, default
             else:

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from labrpc import ClientEnd
 from raft._harness.without_kill import RaftWithoutKill, has_kill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft
+from raft.command_summary import as_apply_msg
 from raft.persister import Persister
 
 __tracebackhide__ = True
@@ -104,7 +105,7 @@ class _ObservedChannel(ApplyCh):
 
     def put(self, msg: ApplyMsg, block: bool = True, timeout: float | None = None) -> None:
         if not (self._reported or self._closed):
-            self._observer.applied(*self._instance, msg)
+            self._observer.applied(*self._instance, as_apply_msg(msg))
         self._reported = True
         self._channel.put(msg, block, timeout)  # may raise queue.Full
         self._reported = False

@@ -13,6 +13,7 @@ from types import FrameType
 from typing import Any
 
 from labrpc import Request
+from labrun.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 from raft._harness.threads import Place, held_at
 
@@ -35,7 +36,11 @@ class LockedCalls:
             return
         place = id(frame.f_code), frame.f_lasti  # hashing the code object itself would be slow
         calls = self._calls[place] = self._calls.get(place, 0) + 1
-        if calls & (calls - 1) == 0 and (held := held_at(frame)):
+        if calls & (calls - 1):
+            return
+        held = held_at(frame)
+        drop_copies(frame)
+        if held:
             line = line_of(Place(frame.f_code.co_qualname, frame.f_code.co_filename, frame.f_lineno))
             self.found = CallSite(request.method, line, server, held)
 

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, Self
 
+from labrun.frame_copies import drop_copies
 from labrun.sanitize import MAX_TEXT, shown
 from raft._harness.threads import server_at
 from raft.config import Observer
@@ -62,6 +63,7 @@ class OutputCapture:
             self._incomplete[thread] = rest[: MAX_TEXT + 1]
         if lines:
             server = server_at(sys._getframe(2))
+            drop_copies(sys._getframe(2))
             for line in lines:
                 self._observer.printed(server, shown(line))
 

@@ -288,7 +288,7 @@ class Scheduler:
             if self._next_check is not None and to > self._next_check:
                 self._check_limits(to)
             self.event_cost = EVENT_COST_NS
-            self._idle_at = self._events
+            self._idle_at = self._events + self._until_switch  # the same with a trace, whose stretches are shorter
             self.stretch_end = to + self.left * EVENT_COST_NS
 
     def _fire_timers(self) -> None:

@@ -137,8 +137,10 @@ class Lock:
         return f"{self._kind}#{self._number}"
 
     def __repr__(self) -> str:
-        state = "unlocked" if self._holder is None else f"owner={self._holder.number}, locked by {self._holder.name}"
-        return f"<{self} {state}>"
+        """Begin as the repr of a real lock does. Unlike `locked`, this is no scheduling point."""
+        if self._holder is None:
+            return f"<unlocked {self}>"
+        return f"<locked {self} owner={self._holder.number}>"
 
 
 class RLock(Lock):

@@ -5,7 +5,10 @@ from __future__ import annotations
 import dataclasses
 import itertools
 from collections.abc import Iterator
+from types import MemberDescriptorType
 from typing import Any
+
+from raft.api import ApplyMsg
 
 MAX_FIELDS = 10  # of a summary
 MAX_LENGTH = 200  # characters of a field
@@ -49,6 +52,18 @@ def summarize(command: Any) -> Any:
     return Unread(f"<{text}>", {name: value for name, value in fields.items() if len(str(value)) <= MAX_LENGTH})
 
 
+def as_apply_msg(message: Any) -> ApplyMsg:
+    """Return a message on applyCh as an ApplyMsg, from which observers can read without running code of the solution.
+
+    The solution may use a class of its own, with properties. Call this also if there is no observer.
+    """
+    if type(message) is ApplyMsg:
+        return message
+    copy = ApplyMsg()
+    vars(copy).update({name: getattr(message, name, default) for name, default in vars(copy).items()})
+    return copy
+
+
 def _fields(command: Any, prefix: str = "") -> Iterator[tuple[str, int | str]]:
     """Generate the strings and numbers in a command and in its parts, without zero values."""
     for name, value in _parts(command).items():
@@ -67,7 +82,16 @@ def _parts(command: Any) -> dict[str, Any]:
         return {str(position): value for position, value in enumerate(command[:MAX_FIELDS])}
     if not dataclasses.is_dataclass(type(command)):
         return {}
-    names = (field.name for field in dataclasses.fields(command) if not field.name.startswith("_"))
-    if hasattr(command, "__dict__"):
-        return {name: command.__dict__.get(name) for name in names}
-    return {name: getattr(command, name, None) for name in names}  # slots
+    names = (field.name for field in dataclasses.fields(type(command)) if not field.name.startswith("_"))
+    return {name: _stored(command, name) for name in names}
+
+
+def _stored(command: Any, name: str) -> Any:
+    """Return the value in a command's slot or `__dict__`, or None. `getattr` could run a property or `__getattr__`."""
+    slot = getattr(type(command), name, None)
+    try:
+        if type(slot) is MemberDescriptorType:
+            return slot.__get__(command)
+        return object.__getattribute__(command, "__dict__").get(name)
+    except AttributeError:
+        return None

@@ -19,6 +19,7 @@ class LocksAtLine(NamedTuple):
 
     taken: list[str]  # by the line
     held: list[str]  # at the line
+    released: set[str]  # by an earlier line; a caller may have taken them
 
 
 @functools.lru_cache(maxsize=1024)
@@ -27,7 +28,7 @@ def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
     line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
     *before, current = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : line or 0] or [""]
     held: list[str] = []
-    released = set()
+    released: set[str] = set()
     level = _indentation(current)
     for text in reversed(before):
         statement = text.strip()
@@ -42,7 +43,7 @@ def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
     taken = _taken_by(current.strip())
     block = _WITH.match(current, _indentation(current))
     in_body = block and (column or 0) >= block.end()  # as in `with self.mu: self.step()`
-    return LocksAtLine([], taken + held) if in_body else LocksAtLine(taken, held)
+    return LocksAtLine([], taken + held, released) if in_body else LocksAtLine(taken, held, released)
 
 
 def _taken_by(statement: str) -> list[str]:

@@ -16,6 +16,7 @@ import labgob
 from raft._harness.differences import around_index, describe_command
 from raft._harness.observer import Observer
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
+from raft.command_summary import as_apply_msg
 
 __tracebackhide__ = True
 
@@ -109,7 +110,7 @@ class Services:
             self._fail("what is put on applyCh must be an ApplyMsg", f"server {i} put {m!r:.200}")
             m = ApplyMsg()
         if m is not None:
-            self._observer.applied(i, incarnation, m)
+            self._observer.applied(i, incarnation, as_apply_msg(m))
         return cast("ApplyMsg | None", m)
 
     def _apply(self, i: int, service: Service, m: ApplyMsg) -> str:

@@ -146,8 +146,8 @@ class Stacks:
         if found is None:
             return None
         frame, path, lock = found
-        state = repr(lock) if type(lock).__module__ == "_thread" else ""  # asking a simulated lock would take time
-        if "unlocked" in state:
+        state = _state_of(lock)
+        if state.startswith("<unlocked"):
             return None
         name = _name_of_lock(frame, path)
         acquire = f"{path.rpartition('.')[2]}.acquire("
@@ -218,12 +218,18 @@ def server_at(frame: FrameType | None) -> int | None:
 def held_at(frame: FrameType | None) -> list[str]:
     """The names of the locks that a thread holds, given its innermost frame."""
     found: dict[str, None] = {}
+    released: set[int] = set()  # ids of the locks that a callee has released
     for each in filter(is_of_program, _frames_from(frame)):
         for path, lock in _held_in(each):
-            can_ask = type(lock).__module__ == "_thread" and hasattr(lock, "locked")  # a simulated one would take time
-            if not can_ask or lock.locked():
+            if id(lock) not in released and not _state_of(lock).startswith("<unlocked"):
                 found[_name_of_lock(each, path)] = None
+        released.update(id(_lock(each, path)) for path in locks_at(each.f_code, each.f_lasti).released)
     return list(found)
+
+
+def _state_of(lock: Any) -> str:
+    """The repr of one of Python's locks, or "". Calling `locked` would be a step of the thread in virtual time."""
+    return repr(lock) if type(lock).__module__ == "_thread" else ""
 
 
 def is_of_program(frame: FrameType) -> bool:
