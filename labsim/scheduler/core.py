@@ -65,7 +65,7 @@ class WakeUpLatency:
     """The time that a woken thread takes to run, in ns: a minimum, and the mean of a random time that is added.
 
     On a real machine, threads start late and timers fire late. Many bugs need that: messages overtake each other, and
-    two equal timers do not fire together.
+    two equal timers do not fire together. A thread that starts another one is held up, too.
     """
 
     start: tuple[int, int] = (0, 0)  # from the start of a thread to the first line of its function
@@ -140,10 +140,10 @@ class Scheduler:
     __slots__ = (
         "__weakref__", "_by_priority", "_collect_at", "_draws", "_events", "_idle_at", "_latency_bits", "_limit",
         "_lowest_priority", "_next_check", "_patience", "_pool", "_report", "_root", "_signal_latencies",
-        "_start_latencies", "_starter_latencies", "_stretches", "_timer_latencies", "_timers_set", "_until_switch",
-        "_watched", "closed", "current", "event_cost", "failure", "hashed", "left", "locks", "main", "observer",
-        "on_busy", "os_thread", "outside", "over", "ready", "started", "stretch_end", "threads", "timers", "trace",
-        "watched",
+        "_start_latencies", "_starter_latencies", "_starters", "_stretches", "_timer_latencies", "_timers_set",
+        "_until_switch", "_watched", "closed", "current", "event_cost", "failure", "hashed", "left", "locks", "main",
+        "observer", "on_busy", "os_thread", "outside", "over", "ready", "started", "stretch_end", "threads", "timers",
+        "trace", "watched",
     )  # fmt: skip
 
     def __init__(
@@ -186,6 +186,7 @@ class Scheduler:
         self.ready: list[SimThread] = []  # the threads that can run, without the current one; the order has no meaning
         self.timers: list[tuple[int, int, SimThread]] = []  # a heap of (deadline, number, thread)
         self._timers_set = 0
+        self._starters = 0  # threads in `wait_after_start`
 
         self.event_cost = EVENT_COST_NS
         self._collect_at = COLLECT_EVENTS
@@ -287,9 +288,10 @@ class Scheduler:
         if to > self.stretch_end - self.left * self.event_cost:
             if self._next_check is not None and to > self._next_check:
                 self._check_limits(to)
-            self.event_cost = EVENT_COST_NS
-            self._idle_at = self._events + self._until_switch  # the same with a trace, whose stretches are shorter
-            self.stretch_end = to + self.left * EVENT_COST_NS
+            if not self._starters:
+                self.event_cost = EVENT_COST_NS
+                self._idle_at = self._events + self._until_switch  # the same with a trace, whose stretches are shorter
+            self.stretch_end = to + self.left * self.event_cost
 
     def _fire_timers(self) -> None:
         """Make every thread ready whose deadline has come."""
@@ -448,10 +450,22 @@ class Scheduler:
         return thread
 
     def wait_after_start(self) -> None:
-        """Stop the current thread for as long as `Thread.start` takes. Other threads run meanwhile."""
-        if self._starter_latencies:
-            self._set_timer(self.current, self._starter_latencies[self._latency_bits(DELAY_BITS)])
-            self.block(None, None)
+        """Stop the current thread for as long as `Thread.start` takes. Other threads run meanwhile.
+
+        This is no pause of the program: a loop that starts threads and never sleeps counts as busy.
+        """
+        if not self._starter_latencies:
+            return
+        me = self.current
+        woke_at = me.woke_at
+        self._set_timer(me, self._starter_latencies[self._latency_bits(DELAY_BITS)])
+        self._starters += 1
+        self.block(None, None)
+        self._starters -= 1
+        me.woke_at = woke_at
+        if self.on_busy is not None and self._events - woke_at > BUSY_EVENTS:
+            me.woke_at = self._events
+            self.on_busy(sys._getframe(1))
 
     def _run_threads(self) -> greenlet:
         """Run the current thread in this greenlet, and then the next ones as long as they are new.
