@@ -37,15 +37,15 @@ SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities
 # each.
 #
 # Python's Thread.start waits for the new thread, which was measured to take at least 140 us. So the RPCs of one Start
-# are usually answered before the next Start, and TestCount2B counts what each commit sends. A few threads start so late
+# are usually answered before the next Start, and TestCount2B counts what each commit sends. Some threads start so late
 # that later RPCs overtake theirs. Their share makes the mistakes that need this fail as often as in Go (docs/go.md).
 WAKEUPS = WakeUpLatency(
     signal=(20_000, 70_000),
     timer=(50_000, 500_000),
     starter=(100_000, 70_000),
     start=(20_000, 50_000),
-    slow_start=(500_000, 1_500_000),
-    slow_share=0.15,
+    slow_start=(200_000, 1_200_000),
+    slow_share=0.25,
 )
 ENCODE_NS, DECODE_NS = 40, 12  # for each byte, measured on long logs
 

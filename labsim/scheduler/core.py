@@ -72,7 +72,7 @@ class WakeUpLatency:
     signal: tuple[int, int] = (0, 0)  # after another thread has woken it
     timer: tuple[int, int] = (0, 0)  # after a sleep, or a timeout
     starter: tuple[int, int] = (0, 0)  # until `Thread.start` returns to its caller
-    slow_start: tuple[int, int] = (0, 0)  # replaces `start` for a few threads
+    slow_start: tuple[int, int] = (0, 0)  # replaces `start` for some threads
     slow_share: float = 0.0  # of the threads, 0 to 1
 
 

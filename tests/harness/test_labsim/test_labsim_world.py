@@ -28,7 +28,7 @@ import pytest
 
 import labgob
 from labsim import Deadlock, Endless, Patience, SimulationError, Spin, Stuck, Unsupported, World
-from labsim.scheduler.core import SECOND, Scheduler, WakeUpLatency
+from labsim.scheduler.core import EVENT_COST_NS, SECOND, Scheduler, WakeUpLatency
 from labsim.trace import compare
 
 REPOSITORY = Path(__file__).parents[3]
@@ -62,6 +62,35 @@ def test_sleep_takes_no_real_time_and_code_no_virtual_time(program: Open) -> Non
         world.run(module.main)
         assert world.now() == pytest.approx(9000, abs=0.001)
     assert time.monotonic() - began < 2
+
+
+def test_start_holds_up_its_caller_and_some_threads_start_late(program: Open) -> None:
+    source = """
+        def main():
+            begun, late = set(), 0
+            for number in range(400):
+                threading.Thread(target=begun.add, args=(number,)).start()
+                late += number not in begun
+            return late
+    """
+    ms = SECOND // 1000
+    wakeups = WakeUpLatency(starter=(ms, 0), slow_start=(5 * ms, 0), slow_share=0.25)
+    with program(source, wakeups=wakeups) as (world, module):
+        assert world.run(module.main) == pytest.approx(100, abs=30)
+        assert world.now() == pytest.approx(0.4, abs=0.02)
+
+
+@pytest.mark.parametrize(("pause", "is_busy"), [("pass", True), ("time.sleep(0.001)", False)])
+def test_loop_that_starts_threads_is_busy_unless_it_sleeps(
+    program: Open, monkeypatch: pytest.MonkeyPatch, pause: str, is_busy: bool
+) -> None:
+    monkeypatch.setattr("labsim.scheduler.BUSY_EVENTS", 500)
+    source = f"def main():\n    for _ in range(300):\n        threading.Thread(target=int).start()\n        {pause}"
+    frames: list[object] = []
+    with program(source, wakeups=WakeUpLatency(starter=(100_000, 0))) as (world, module):
+        world.scheduler.on_busy = frames.append
+        world.run(module.main)
+        assert bool(frames) == (world.scheduler.event_cost > EVENT_COST_NS) == is_busy
 
 
 def test_select_without_files_sleeps(program: Open) -> None:

@@ -255,7 +255,8 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert "claims to be leader" in header["message"]
     assert header["facts"].startswith(header["message"])
     first, second = (next(e for e in events if e["n"] == n) for n in broken[0]["events"])
-    assert (broken[0]["rule"], first["kind"], second["kind"]) == ("two leaders", "sent", "sent")
+    assert broken[0]["rule"] in ("two leaders", "leader without a majority")
+    assert (first["kind"], second["kind"]) == ("sent", "sent")
     assert broken[0]["t"] == pytest.approx(second["t"], abs=1e-6)
     failed = [event["text"] for event in events if event["kind"] == "failed"]
     assert [text.partition(":")[0] for text in failed] == [header["message"]]

@@ -1212,7 +1212,7 @@ def test_rules_can_be_checked_after_the_trial(trial: FakeTrial) -> None:
         ("forgets_vote", "TestManyElections2A", 3, "two votes"),
         ("half_the_votes_are_enough", "TestReElection2A", 10, "two leaders"),
         ("claims_to_lead_as_candidate", "TestManyElections2A", 5, "two leaders in GetState"),
-        ("commits_in_start", "TestBasicAgree2B", 1, "commits too early"),
+        ("commits_in_start", "TestBasicAgree2B", 3, "commits too early"),
         ("votes_for_older_logs", "TestFailAgree2B", 10, "vote for an older log"),
         ("longer_log_wins", "TestRejoin2B", 3, "leader lacks a committed entry"),
         ("commits_older_terms_by_counting", "TestPersist12C", 3, "commits too early"),

@@ -8,6 +8,7 @@ Part: 2B
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Rate: 100%
 Cause: was used before
+Cause: when its followers had acknowledged
 """
 
 import _plain as plain

@@ -6,7 +6,7 @@ has moved on.
 Part: 2B
 Caught by: TestConcurrentStarts2B: apply error: server N apply out of order N
 Caught by: TestConcurrentStarts2B: only N decided for index N; wanted N
-Rate: 75%
+Rate: 50%
 Cause: on applyCh after index N
 """
 
