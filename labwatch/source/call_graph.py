@@ -75,6 +75,10 @@ class CallGraph:
         """The last functions on the shortest way from Make to a line, each with the line that leads on. May be []."""
         return self._ways_to(line).get(self.ENTRY, [])[1:][-MAX_WAY:]
 
+    def way_from(self, start: Line, line: Line) -> list[Line]:
+        """The shortest way from the function of `start` to a line, as in `way_to`; [] if there is none."""
+        return self._ways_to(line).get(self.enclosed(start).function, [])
+
     def unused_before(self, line: Line) -> Line | None:
         """The `def` of a function that leads to a line and is never used, if certainly nothing else leads there."""
         ways = self._ways_to(line)

@@ -13,6 +13,7 @@ from labwatch.causes.lab2 import (
     persistence,
     pitfalls,
     replication,
+    rpc_counts,
     rules,
     threads,
 )
@@ -118,6 +119,8 @@ def likely_in_lab_2(trial: TrialIndex) -> list[str]:
         return pitfall
     found = [message for diagnose in DEFECTS for message in first_message([diagnose], trial)]
     found += first_symptom(trial, SYMPTOMS)
+    if not set(first_message([leaders.too_many_heartbeats], trial)) & set(found):  # which names the Call, too
+        found += first_message([rpc_counts.surplus_rpcs], trial)
     return found or first_symptom(trial, (interface.unknown_names,))
 
 
