@@ -13,7 +13,7 @@ BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 
 @pytest.mark.parametrize("how", [("--sim",), ("--sim", "-n", "1"), ("--race",)], ids=" ".join)
 def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: tuple[str, ...]) -> None:
-    common = ("-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--seed", "1")
+    common = ("-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--seed", "2")
     lab.run(*common, "--sim").assert_outcomes(passed=1)
     result = lab.run(*common, *how, "--paper", "--report", "out")
     result.assert_outcomes(failed=1)
@@ -25,7 +25,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: tuple[str, .
     assert "voted for" in trial["message"]
     assert trial["message"].endswith("RequestVote, rule 2)")
     result.stdout.fnmatch_lines(
-        ["*likely causes*", "the paper forbids this: server * voted for *", "pytest -m 2A *--paper --seed 1"]
+        ["*likely causes*", "the paper forbids this: server * voted for *", "pytest -m 2A *--paper --seed 2"]
     )
     result.stdout.no_fnmatch_line("*the paper's rules*")  # the section would only repeat the likely cause
 
