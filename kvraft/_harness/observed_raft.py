@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from labrpc import ClientEnd
+from raft._harness.command_summary import as_apply_msg
 from raft._harness.without_kill import RaftWithoutKill, has_kill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft
-from raft.command_summary import as_apply_msg
 from raft.persister import Persister
 
 __tracebackhide__ = True

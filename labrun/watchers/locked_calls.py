@@ -13,7 +13,7 @@ from types import FrameType
 from typing import Any
 
 from labrpc import Request
-from labrun.frame_copies import drop_copies
+from labrun.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 from raft._harness.threads import Place, held_at
 

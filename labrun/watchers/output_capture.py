@@ -13,8 +13,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, Self
 
-from labrun.frame_copies import drop_copies
 from labrun.sanitize import MAX_TEXT, shown
+from labrun.watchers.frame_copies import drop_copies
 from raft._harness.threads import server_at
 from raft.config import Observer
 

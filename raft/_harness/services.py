@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import labgob
+from raft._harness.command_summary import as_apply_msg
 from raft._harness.differences import around_index, describe_command
 from raft._harness.observer import Observer
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
-from raft.command_summary import as_apply_msg
 
 __tracebackhide__ = True
 

@@ -84,7 +84,7 @@ def test_start_holds_up_its_caller_and_some_threads_start_late(program: Open) ->
 def test_loop_that_starts_threads_is_busy_unless_it_sleeps(
     program: Open, monkeypatch: pytest.MonkeyPatch, pause: str, is_busy: bool
 ) -> None:
-    monkeypatch.setattr("labsim.scheduler.BUSY_EVENTS", 500)
+    monkeypatch.setattr("labsim.scheduler.core.BUSY_EVENTS", 500)
     source = f"def main():\n    for _ in range(300):\n        threading.Thread(target=int).start()\n        {pause}"
     frames: list[object] = []
     with program(source, wakeups=WakeUpLatency(starter=(100_000, 0))) as (world, module):

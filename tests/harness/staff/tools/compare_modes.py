@@ -16,7 +16,7 @@ import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from labgrade import gallery
+from labgrade.commands import gallery
 from labrun import HOME
 from labrun.record import from_line
 from labrun.report import RECORDS

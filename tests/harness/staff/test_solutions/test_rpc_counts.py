@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from check_causes import diagnose
 from conftest import REPOSITORY
-from labgrade.paths import GALLERY
-from labrun import solution
-from labrun.isolated import run as isolated
-from labrun.virtual_time import VirtualTrial
+from labgrade.base.paths import GALLERY
+from labrun.isolated.judge import trial as isolated
+from labrun.solution import locate as solution
+from labrun.trials.virtual_time import VirtualTrial
+from staff.tools.check_causes import diagnose
 
 SEEDS = range(1, 4)
 

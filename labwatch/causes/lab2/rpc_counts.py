@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 
 from labwatch.causes import pointers
 from labwatch.causes.common import at, by_link, named
-from labwatch.code_places import describe
-from labwatch.trial_index import HANDLERS, Call, TrialIndex
+from labwatch.source.code_places import describe
+from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
 

@@ -20,13 +20,13 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY
-from labgrade.paths import GALLERY
-from labrun import solution
-from labrun.isolated import run as isolated
-from labrun.virtual_time import VirtualTrial
-from labsim import scheduler
-from raft.command_summary import summarize
-from raft.threads import held_at
+from labgrade.base.paths import GALLERY
+from labrun.isolated.judge import trial as isolated
+from labrun.solution import locate as solution
+from labrun.trials.virtual_time import VirtualTrial
+from labsim.scheduler import core as scheduler
+from raft._harness.command_summary import summarize
+from raft._harness.threads import held_at
 
 RAFT = """\
 import random, threading, time

@@ -1,1 +1,0 @@
-../solutions/broken/_plain.py
