@@ -62,9 +62,10 @@ def _purposes(trial: TrialIndex, calls: Iterable[Call]) -> Iterator[tuple[Call, 
     for link in by_link(appends):
         # In the order in which the leader has made them: their threads may send them in another one.
         link.sort(key=lambda call: (call.last, call.commit))
-        last, commit = link[0].previous or 0, link[0].commit
+        last = commit = 0
         for call in link:
-            if not (call.entries and call.last > last):
+            # Each new leader must send a first heartbeat. If there are many of these, the elections are the surplus.
+            if call is not link[0] and not (call.entries and call.last > last):
                 yield call, ANNOUNCEMENTS if call.commit > commit else REPETITIONS if call.entries else HEARTBEATS
             last, commit = max(last, call.last), max(commit, call.commit)
 

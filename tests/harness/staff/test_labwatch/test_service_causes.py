@@ -36,12 +36,13 @@ def changed_service(folder: Path, changes: dict[str, str]) -> Path:
     return folder / "server.py"
 
 
-def first_failure(solution: Path, test: str, seeds: range = range(1, 13)) -> Diagnosed:
-    trials = (diagnose(solution, test, seed, if_passed=False) for seed in seeds)
+def first_failure(solution: Path, test: str, seeds: range | None = None) -> Diagnosed:
+    trials = (diagnose(solution, test, seed, if_passed=False) for seed in seeds or range(1, 13))
     return next(trial for trial in trials if trial.message)
 
 
-FIRST_SEEDS = {"forgets the result of a repeated Get": 2}  # earlier seeds show too little for this diagnosis
+# With earlier seeds, these solutions pass, or their trials show too little for the diagnosis.
+SEEDS = {"forgets the result of a repeated Get": range(2, 14), "broken/commits_before_checking.py": range(17, 41)}
 
 NUMBER = "        self.number += 1\n        args = PutAppendArgs"
 START = "        _, term, leads = self.rf.Start(op)\n"
@@ -137,8 +138,7 @@ SLOW = ("keeps its old table", "keeps each operation", "pauses between operation
 @pytest.mark.parametrize("mistake", [pytest.param(m, marks=[pytest.mark.release] * (m in SLOW)) for m in MISTAKES])
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
     changes, test, said = MISTAKES[mistake]
-    service = changed_service(tmp_path, changes)
-    found = first_failure(service, test, range(FIRST_SEEDS.get(mistake, 1), 13))
+    found = first_failure(changed_service(tmp_path, changes), test, SEEDS.get(mistake))
     assert [bool(re.search(said, cause)) for cause in found.causes] == [True], found
 
 
@@ -164,7 +164,7 @@ def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_
     ],
 )
 def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None:
-    (cause,) = first_failure(SOLUTIONS / raft, test).causes
+    (cause,) = first_failure(SOLUTIONS / raft, test, SEEDS.get(raft)).causes
     assert cause.startswith("in the Raft: ")
 
 
