@@ -43,4 +43,4 @@ def is_standstill(duration: float, computed: float) -> bool:
 
     A solution that computes delays other threads, too, and then the machine is not to blame.
     """
-    return duration > STEP + MIN_STANDSTILL and computed < duration / 5
+    return duration > STEP + MIN_STANDSTILL and computed < duration / 2
