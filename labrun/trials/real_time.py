@@ -41,6 +41,7 @@ class RealTrial(TrialRun):
 
     def __post_init__(self) -> None:
         self._watchdog = Watchdog(self.file)
+        self._sampler: BusyLoopSampler | None = None
 
     def run(self, test: Callable[[Callable[..., Config]], object]) -> None:
         """Call the test function with a `make_config`. Raises what the function raises, or TooBusy."""
@@ -52,7 +53,6 @@ class RealTrial(TrialRun):
             own_logging(),
             self._context,
             noted_standstills() as self.standstills,
-            BusyLoopSampler(self._is_solution_file) as sampler,
         ):
             try:
                 self._watchdog.run(lambda: test(self.make_config))
@@ -60,7 +60,7 @@ class RealTrial(TrialRun):
             finally:
                 harness.restore()
                 self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
-                self.busy_loop = sampler.found
+                self.busy_loop = self._sampler.found if self._sampler else None
                 if self.busy_loop:
                     self.standstills = ()  # the solution itself has kept the machine busy
 
@@ -80,5 +80,7 @@ class RealTrial(TrialRun):
         )
         self.journal = journal
         self._watchdog.watch(trial)
+        # Only now: loading the solution keeps this thread computing, for seconds on a busy machine.
+        self._sampler = self._sampler or self._context.enter_context(BusyLoopSampler(self._is_solution_file))
         config: Config = trial.make_config(*args, **kwargs)
         return config

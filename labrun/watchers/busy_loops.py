@@ -176,6 +176,9 @@ class BusyLoopSampler:
         """Count one sample of the innermost frames of some threads."""
         streaks, self._streaks = self._streaks, {}
         for thread, frame in frames.items():
+            if thread in streaks and _starts_thread(frame):
+                self._streaks[thread] = streaks[thread]  # beside a busy loop, this takes most of a ticker's time
+                continue
             text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0)
             if _waits(frame, text):
                 continue
@@ -193,6 +196,11 @@ class BusyLoopSampler:
         """Whether a thread runs a line of the solution, or a short function of `threading` such as Event.is_set."""
         is_known = self._owns(frame.f_code.co_filename) or frame.f_globals is vars(threading)
         return is_known and not _LOCKS.search(text)
+
+
+def _starts_thread(frame: FrameType) -> bool:
+    """Whether a thread is in Thread.start, which waits until the new thread runs."""
+    return any(f.f_code is threading.Thread.start.__code__ for f, _ in traceback.walk_stack(frame))
 
 
 def _waits(frame: FrameType, text: str) -> bool:

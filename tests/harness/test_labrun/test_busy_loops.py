@@ -67,6 +67,18 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
     assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
 
 
+def test_loop_is_found_although_it_often_waits_in_thread_start(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    sampler = BusyLoopSampler(lambda path: path == str(file))
+    file.write_text("def ticker():\n    while True:\n        tick()\n")
+    computing = SimpleNamespace(f_code=compile("", file, "exec"), f_lineno=3, f_globals={}, f_back=None)
+    start = SimpleNamespace(f_code=threading.Thread.start.__code__, f_lineno=1, f_globals={}, f_back=computing)
+    starting = SimpleNamespace(f_code=threading.Event.wait.__code__, f_lineno=1, f_globals={}, f_back=start)
+    for frame in [computing, starting] * MIN_SAMPLES:
+        sampler.sample({1: frame})
+    assert sampler.found == BusyLoop("mine.py", 2, "ticker")
+
+
 def test_only_a_thread_that_keeps_using_most_of_the_time_is_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
     me, period = threading.current_thread(), busy_loops.PERIOD * busy_loops.INTERVAL
     used = total = 100.0  # before the trial

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from labrun.record import Record, cause_of
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import repeat_lines, trials_table
+from labrun.watchers import standstills
 from labrun.watchers.busy_loops import BusyLoop
 from labwatch import Journal
 from raft.config import LabFailure
@@ -21,12 +23,12 @@ NO_LEADER = LabFailure("expected one leader, got none")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 
 
-def failed_trial(*standstills: tuple[float, float], rpcs: int = 200, commands: int = 0) -> TrialRun:
+def failed_trial(*periods: tuple[float, float], rpcs: int = 200, commands: int = 0) -> TrialRun:
     """A trial that failed after 20 s, in which server 0 has sent `rpcs` RPCs and accepted `commands` commands."""
     now = 0.0
     solution: Any = None
     run = TrialRun(solution, Path("test_x.py"), "TestX2A", 1, print)
-    run.standstills = standstills
+    run.standstills = periods
     run.journal = journal = Journal(lambda: now)
     journal.began_trial(2)
     for server in range(2):
@@ -47,7 +49,7 @@ def cause_after(run: TrialRun, error: Exception = NO_LEADER) -> str:
 
 
 @pytest.mark.parametrize(
-    ("standstills", "error", "cause"),
+    ("periods", "error", "cause"),
     [
         ([], NO_LEADER, "lab"),
         ([(19.0, 19.1)], NO_LEADER, "lab"),
@@ -63,9 +65,9 @@ def cause_after(run: TrialRun, error: Exception = NO_LEADER) -> str:
     ids=["quiet", "brief", "once", "often", "long before and in clean-up", "hang", "slow hang", "died", "two", "order"],
 )
 def test_only_a_failure_that_standstills_explain_is_excused(
-    standstills: list[tuple[float, float]], error: Exception, cause: str
+    periods: list[tuple[float, float]], error: Exception, cause: str
 ) -> None:
-    assert cause_after(failed_trial(*standstills), error) == cause
+    assert cause_after(failed_trial(*periods), error) == cause
 
 
 def test_busy_loop_is_not_excused() -> None:
@@ -92,6 +94,16 @@ def test_flood_is_named_unless_commands_explain_it() -> None:
     assert cause_after(run) == "lab"
     assert run.overload.startswith("server 0 sent server 1 1000 RPCs in 20.0 s")
     assert cause_after(failed_trial((12.0, 19.0), rpcs=1000, commands=200)) == "load"
+
+
+def test_switch_interval_is_longer_only_while_the_process_is_starved() -> None:
+    usual, interval = sys.getswitchinterval(), standstills._SwitchInterval()
+    seen = []
+    for is_starved in (False, True, True, *[False] * standstills.CALM_STEPS):
+        interval.adapt(is_starved=is_starved)
+        seen.append(sys.getswitchinterval())
+    assert [seen[0], seen[-1]] == pytest.approx([usual, usual], abs=2e-6)  # Python rounds down to microseconds
+    assert min(seen[1:-1]) > usual
 
 
 def test_table_counts_unjudged_trials_apart_from_failures() -> None:
