@@ -130,3 +130,9 @@ def test_wheel_gets_all_files_of_every_package() -> None:
 def test_handout_gets_the_conftest_of_the_repository() -> None:
     template = REPOSITORY / "labgrade/handout/templates/conftest.py.in"
     assert template.read_text() == (REPOSITORY / "conftest.py").read_text()
+
+
+def test_two_modules_read_the_frames_of_other_threads() -> None:
+    """Their docstrings say how to do it without crashing Python. labsim cannot import the harness's module."""
+    readers = {module for module, file in FILES.items() if b"sys._current_frames(" in file.read_bytes()}
+    assert readers == {"raft._harness.frames", "labsim.scheduler.thread_dump"}
