@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -36,13 +38,14 @@ def changed_service(folder: Path, changes: dict[str, str]) -> Path:
     return folder / "server.py"
 
 
-def first_failure(solution: Path, test: str, seeds: range | None = None) -> Diagnosed:
-    trials = (diagnose(solution, test, seed, if_passed=False) for seed in seeds or range(1, 13))
-    return next(trial for trial in trials if trial.message)
+def failures(solution: Path, test: str, seeds: range = range(1, 61)) -> Iterator[Diagnosed]:
+    trials = (diagnose(solution, test, seed, if_passed=False) for seed in seeds)
+    return (trial for trial in trials if trial.message)
 
 
-# With earlier seeds, these solutions pass, or their trials show too little for the diagnosis.
-SEEDS = {"forgets the result of a repeated Get": range(2, 14), "broken/commits_before_checking.py": range(17, 41)}
+def first_failure(solution: Path, test: str, seeds: range = range(1, 61)) -> Diagnosed:
+    return next(failures(solution, test, seeds))
+
 
 NUMBER = "        self.number += 1\n        args = PutAppendArgs"
 START = "        _, term, leads = self.rf.Start(op)\n"
@@ -138,8 +141,11 @@ SLOW = ("keeps its old table", "keeps each operation", "pauses between operation
 @pytest.mark.parametrize("mistake", [pytest.param(m, marks=[pytest.mark.release] * (m in SLOW)) for m in MISTAKES])
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
     changes, test, said = MISTAKES[mistake]
-    found = first_failure(changed_service(tmp_path, changes), test, SEEDS.get(mistake))
-    assert [bool(re.search(said, cause)) for cause in found.causes] == [True], found
+    # A trial may show too little for this diagnosis, and get a more general one.
+    for found in itertools.islice(failures(changed_service(tmp_path, changes), test), 4):
+        if [bool(re.search(said, cause)) for cause in found.causes] == [True]:
+            return
+    pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 
 
 @pytest.mark.release
@@ -164,7 +170,7 @@ def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_
     ],
 )
 def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None:
-    (cause,) = first_failure(SOLUTIONS / raft, test, SEEDS.get(raft)).causes
+    (cause,) = first_failure(SOLUTIONS / raft, test).causes
     assert cause.startswith("in the Raft: ")
 
 
