@@ -73,16 +73,20 @@ def start_threads():
 def replace_locals():
     while time.monotonic() < end:
         numbers = [1.5] * 3
-        text = str({1: numbers})
+        table = {1: numbers}
+        text = str((numbers, table))
 
 end = time.monotonic() + 3
 gc.set_threshold(10)
 sys.setswitchinterval(0.0001)
 has_gil = getattr(sys, "_is_gil_enabled", lambda: True)()
-for target in (start_threads, start_threads) if has_gil else (start_threads, replace_locals):
-    threading.Thread(target=target).start()
+threads = [threading.Thread(target=target) for target in ([start_threads] * 2 if has_gil else [replace_locals])]
+for thread in threads:
+    thread.start()
 while time.monotonic() < end:
-    copy_frames(thread.ident for thread in threading.enumerate())
+    copies = copy_frames(thread.ident for thread in (threading.enumerate() if has_gil else threads))
+    if not has_gil:
+        repr([copy.f_locals for copy in copies.values()])
 """
 
 

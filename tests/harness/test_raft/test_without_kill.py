@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import queue
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -12,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from raft._harness.frames import copy_frames
 from raft.api import ApplyMsg
 from raft.config import Trial
 
@@ -185,7 +185,7 @@ def test_thread_that_catches_everything_stops_running(
     with trial.make_config(1) as cfg:
         thread = go(stubborn)
         cfg.crash1(0)
-        wait_until(lambda: sys._current_frames()[thread.ident or 0].f_code.co_qualname == "Condition.wait")
-        assert len(caught) == 5
+        wait_until(lambda: copy_frames([thread.ident])[thread.ident or 0].f_code.co_qualname == "Condition.wait")
+        assert len(caught) in (5, 6)  # the crash also ends the thread's wait, if this has begun so soon
         may_end.set()
     assert has_ended(thread)
