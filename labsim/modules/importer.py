@@ -46,6 +46,7 @@ __tracebackhide__ = True  # for pytest: a failure points at the line that called
 
 _real_import = builtins.__import__
 _real_path = functools.lru_cache(maxsize=256)(os.path.realpath)
+_find_once = functools.lru_cache(maxsize=256)(PathFinder.find_spec)  # for shared modules, which stay where they are
 
 
 class Importer:
@@ -193,7 +194,8 @@ class Importer:
         elif not hasattr(parent, "__path__"):
             raise ModuleNotFoundError(f"No module named {name!r}; {parent.__name__!r} is not a package", name=name)
         else:
-            found = PathFinder.find_spec(name, tuple(parent.__path__))
+            find = _find_once if name in self._shared_modules.names else PathFinder.find_spec
+            found = find(name, tuple(parent.__path__))
         if found is None and name in self._moved:
             self.modules[name] = self.load_dotted(self._moved[name])
             return self.modules[name]
