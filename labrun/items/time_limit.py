@@ -9,12 +9,13 @@ from __future__ import annotations
 import _thread
 import signal
 import threading
-from types import FrameType
+from types import FrameType, TracebackType
 from typing import Any
 
 import pytest
 
 from labrun.command_line import pytest_internals
+from labrun.record import cause_of
 
 __tracebackhide__ = True
 
@@ -39,6 +40,32 @@ def cancel(item: pytest.Item) -> None:
     if _RUNNING in item.stash:
         item.stash[_RUNNING].cancel()
         del item.stash[_RUNNING]
+
+
+def timeout_behind(error: BaseException) -> BaseException | None:
+    """Return the failure of pytest-timeout that `error` is or follows from, ready for pytest's report; or None.
+
+    Both methods raise it at any instruction. Inside `Condition.wait`, for example, it causes a RuntimeError.
+    """
+    seen = set()
+    found: BaseException | None = error
+    while found is not None and id(found) not in seen:
+        if isinstance(found, pytest.fail.Exception) and cause_of(found) == "timeout":
+            return found.with_traceback(_with_line_numbers(found.__traceback__))
+        seen.add(id(found))
+        found = found.__context__ if found.__cause__ is None else found.__cause__
+    return None
+
+
+def _with_line_numbers(tb: TracebackType | None) -> TracebackType | None:
+    """Copy a traceback. A jump at the end of a loop may have no line number, which would crash pytest."""
+    entries = []
+    while tb is not None:
+        entries.append(tb)
+        tb = tb.tb_next
+    for entry in reversed(entries):
+        tb = TracebackType(tb, entry.tb_frame, entry.tb_lasti, entry.tb_lineno or entry.tb_frame.f_code.co_firstlineno)
+    return tb
 
 
 class _Timer:

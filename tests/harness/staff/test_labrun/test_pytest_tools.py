@@ -20,6 +20,7 @@ def records_of(lab: Lab) -> list[tuple[str, int, str]]:
 
 # --- pytest-timeout ---
 
+ONLY_THE_TEST = "timeout_func_only = true"  # on a busy machine, the limit could end the fixture's imports
 NEVER_ENDS = f"""{MARKED}
 def TestEndless2A(make_config):
     with make_config(1) as cfg:
@@ -36,7 +37,7 @@ def TestNext2A(make_config):
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", pytest.param("--isolate", marks=pytest.mark.release)])
 def test_timeout_method_thread_fails_one_test(lab: Lab, how: str) -> None:
     options = "--timeout=0.5 --timeout-method=thread --seed=1 --report=out"
-    result = lab.run_quick(how, *options.split(), source=NEVER_ENDS)
+    result = lab.run_quick(how, *options.split(), source=NEVER_ENDS, ini=ONLY_THE_TEST)
     assert records_of(lab) == [("TestEndless2A", 1, "timeout"), ("TestNext2A", 1, "")]
     assert "os._exit" not in result.stdout.str()
 
@@ -47,17 +48,29 @@ from labrun.items import time_limit
 time_limit.GRACE = 0.1
 
 def TestStubborn2A(make_config):
-    make_config(1)
     while True:
         with contextlib.suppress(BaseException):
-            time.sleep(1)
+            time.sleep(100)
+            make_config(1)
 """
 
 
 def test_timeout_method_thread_ends_the_process_if_the_test_goes_on(lab: Lab) -> None:
-    result = lab.run_quick("--timeout=0.2", "--timeout-method=thread", source=IGNORES_INTERRUPTION)
+    options = "--timeout=0.5", "--timeout-method=thread"
+    result = lab.run_quick(*options, source=IGNORES_INTERRUPTION, ini=ONLY_THE_TEST)
     assert result.ret == 1
     result.stdout.fnmatch_lines(["*+ Timeout +*", "*in TestStubborn2A"])
+
+
+@pytest.mark.parametrize("method", ["thread", pytest.param("signal", marks=pytest.mark.release)])
+def test_error_that_follows_from_a_timeout_is_not_blamed_on_the_solution(lab: Lab, method: str) -> None:
+    source = NEVER_ENDS.replace(
+        "while True:\n            cfg.sleep(0.0001)",
+        "try:\n            while True: cfg.sleep(0.0001)\n        finally:\n            __import__('threading').Lock().release()",
+    )
+    options = f"--sim --timeout=0.2 --timeout-method={method} --seed=1 --report=out -k Endless"
+    lab.run_quick(*options.split(), source=source, ini=ONLY_THE_TEST)
+    assert records_of(lab) == [("TestEndless2A", 1, "timeout")]
 
 
 # --- os._exit ---
