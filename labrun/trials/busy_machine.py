@@ -9,9 +9,9 @@ would fail on a quiet machine, too, or that it keeps the machine busy itself.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import pairwise
 
 import pytest
 
@@ -35,7 +35,9 @@ WRONG_RESULTS = (
 )  # fmt: skip
 """Parts of the lab's messages about results that no delay explains."""
 
-MAX_RPCS_PER_SECOND = 30  # from one server to another. The lab allows about ten heartbeats.
+# A flood is measured by the gaps between the RPCs from one server to another, because standstills lower its mean rate.
+SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.
+MAX_SHORT_GAPS = 50  # on a busy machine, the RPCs of a correct Raft may pile up, and then leave together
 MAX_RPCS_PER_COMMAND = 4  # in addition
 
 
@@ -89,14 +91,17 @@ def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequen
 
 
 def _describe_flood(events: Sequence[Event]) -> str:
-    """Describe a server that sent far more RPCs than heartbeats and commands need. "" if there is none."""
-    links = Counter((e.server, e.to) for e in events if isinstance(e, Sent) and e.server >= 0)  # without clerks
+    """Describe a server that mostly sent RPCs in quick succession, and more than commands need. "" if there is none."""
+    links: dict[tuple[int, int], list[float]] = {}
+    for e in events:
+        if isinstance(e, Sent) and e.server >= 0:  # not from a clerk
+            links.setdefault((e.server, e.to), []).append(e.time)
     commands = sum(isinstance(e, Took) and bool(e.leads) for e in events)
-    for (sender, receiver), rpcs in links.most_common(1):
-        seconds = max(1.0, events[-1].time - events[0].time)
-        if rpcs > MAX_RPCS_PER_SECOND * seconds + MAX_RPCS_PER_COMMAND * commands:
+    for (sender, receiver), times in links.items():
+        quick = sum(later - earlier < SHORT_GAP for earlier, later in pairwise(times))
+        if quick > max(len(times) / 2, MAX_SHORT_GAPS + MAX_RPCS_PER_COMMAND * commands):
             return (
-                f"server {sender} sent server {receiver} {rpcs} RPCs in {seconds:.1f} s, which keeps the machine busy: "
-                "the lab allows about ten heartbeats a second"
+                f"server {sender} sent server {receiver} {quick} RPCs within {1000 * SHORT_GAP:.0f} ms of the one "
+                "before, which keeps the machine busy: the lab allows about ten heartbeats a second"
             )
     return ""

@@ -23,8 +23,8 @@ NO_LEADER = LabFailure("expected one leader, got none")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 
 
-def failed_trial(*periods: tuple[float, float], rpcs: int = 200, commands: int = 0) -> TrialRun:
-    """A trial that failed after 20 s, in which server 0 has sent `rpcs` RPCs and accepted `commands` commands."""
+def failed_trial(*periods: tuple[float, float], rpcs: int = 200, gap: float = 0.1, commands: int = 0) -> TrialRun:
+    """A trial that failed after 20 s, in which server 0 sent an RPC each `gap` s, and accepted some commands."""
     now = 0.0
     solution: Any = None
     run = TrialRun(solution, Path("test_x.py"), "TestX2A", 1, print)
@@ -34,6 +34,7 @@ def failed_trial(*periods: tuple[float, float], rpcs: int = 200, commands: int =
     for server in range(2):
         journal.started(server, 1, [f"{server} to 0", f"{server} to 1"])
     for number in range(1, rpcs + 1):
+        now += gap
         journal.sent(Request("0 to 1", "Raft.Ping", int, b"\x01", int, number))
     for index in range(1, commands + 1):
         journal.took(0, 1, index, (index, 1, True))
@@ -90,10 +91,10 @@ def test_broken_rule_is_not_excused() -> None:
 
 
 def test_flood_is_named_unless_commands_explain_it() -> None:
-    run = failed_trial((12.0, 19.0), rpcs=1000)
+    run = failed_trial((12.0, 19.0), gap=0.01)
     assert cause_after(run) == "lab"
-    assert run.overload.startswith("server 0 sent server 1 1000 RPCs in 20.0 s")
-    assert cause_after(failed_trial((12.0, 19.0), rpcs=1000, commands=200)) == "load"
+    assert run.overload.startswith("server 0 sent server 1 199 RPCs within 30 ms")
+    assert cause_after(failed_trial((12.0, 19.0), gap=0.01, commands=50)) == "load"
 
 
 def test_switch_interval_is_longer_only_while_the_process_is_starved() -> None:
