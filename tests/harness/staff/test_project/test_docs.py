@@ -81,7 +81,7 @@ def test_console_example_prints_the_documented_output(
 
 def test_documented_options_exist() -> None:
     known = {*options.OPTIONS, *re.findall(r"--[a-z-]+", (REPOSITORY / "labgrade/__main__.py").read_text())}
-    known |= {"--help", "--markers"}
+    known |= {"--help", "--markers", "--junitxml", "--no-summary", "--dist", "--timeout-method"}  # of pytest
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
 
@@ -132,7 +132,7 @@ def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
     (example,) = blocks("course.md", "python")
     pytester.makepyfile(test_mine=example)
     command = [sys.executable, "-m", "pytest", "-m", "2B", "--sim", "--raft", f"{REPOSITORY}/raft/raft.py"]
-    result = pytester.run(*command, "--strict-markers", timeout=60)
+    result = pytester.run(*command, "--strict-markers", "test_mine.py", timeout=60)
     result.assert_outcomes(passed=1)
     assert "Warning" not in result.stdout.str()
 
