@@ -83,7 +83,10 @@ def GenericTest(
             if maxraftstate > 0:
                 cfg.check_log_size()
             elif size := cfg.SnapshotSize():
-                cfg.fail(f"snapshot too large ({size}), should not be used when maxraftstate = {maxraftstate}")
+                cfg.fail(
+                    f"snapshot too large ({size}), should not be used when maxraftstate = {maxraftstate}",
+                    kind="snapshot too large",
+                )
         cfg.check_history()
         cfg.end()
 
@@ -103,7 +106,7 @@ def SpeedTest(make_config: Callable[..., Config], part: str, *, maxraftstate: in
                 client.Append("x", element(0, i))
                 if (elapsed := cfg.seconds() - begun) * 1000 > operations * limit:
                     average = elapsed * 1000 / (i + 1)
-                    cfg.fail(f"Operations completed too slowly {average:f}ms/op > {limit:f}ms/op")
+                    cfg.fail(f"Operations completed too slowly {average:f}ms/op > {limit:f}ms/op", kind="too slow")
 
         cfg.join(cfg.spawn("client 0", append), client)
         checkClntAppends(cfg, 0, client.Get("x"), operations)
@@ -122,7 +125,7 @@ def _use_own_key(cfg: Config, client: Client, counts: list[int], done: threading
             counts[client.number] += 1
         elif (value := client.Get(key)) != expected:
             wanted, got = around_difference(expected, value)
-            cfg.fail(f"get wrong value, key {key}, wanted:\n{wanted}\n, got\n{got}\n")
+            cfg.fail(f"get wrong value, key {key}, wanted:\n{wanted}\n, got\n{got}\n", kind="wrong result")
 
 
 def _partition(cfg: Config, done: threading.Event) -> None:
@@ -143,9 +146,9 @@ def checkClntAppends(cfg: Config, client: int, value: str, count: int) -> None:
         at = value.find(wanted)
         if at < 0:
             shown, _ = around_difference(value, value[: max(last, 0)])  # around the element before it
-            cfg.fail(f"{client} missing element {wanted} in Append result {shown}")
+            cfg.fail(f"{client} missing element {wanted} in Append result {shown}", kind="wrong result")
         if value.rfind(wanted) != at:
-            cfg.fail(f"duplicate element {wanted} in Append result")
+            cfg.fail(f"duplicate element {wanted} in Append result", kind="wrong result")
         if at <= last:
-            cfg.fail(f"wrong order for element {wanted} in Append result")
+            cfg.fail(f"wrong order for element {wanted} in Append result", kind="wrong result")
         last = at

@@ -24,6 +24,7 @@ these:
     start        server, incarnation                  incarnations count the starts of a server, from 1
     crash        server, incarnation
     connect      server, incarnation, yes             yes: false if the server is disconnected
+    partition    one, other                           two lists of servers; the connect events that follow belong to it
     network      mode, yes                            "Reliable", "LongReordering" or "LongDelays"
     sent         server, incarnation, call, to, method, args
     reached      server, incarnation, call            in this and the next three kinds, server is the receiver
@@ -117,6 +118,11 @@ class Crash(OfServer): ...
 
 class Connect(OfServer):
     yes: bool
+
+
+class Partition(Event):
+    one: list[int]
+    other: list[int]
 
 
 class Network(Event):
@@ -377,6 +383,9 @@ class Journal:
 
     def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None:
         self._add(Took, server, incarnation, summarize(command), *_answer(answer, int, int, bool))
+
+    def partitioned(self, one: list[int], other: list[int]) -> None:
+        self._add(Partition, one, other)
 
     def noted(self, event: str) -> None:
         self._add(Noted, event[:MAX_TEXT])

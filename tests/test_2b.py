@@ -116,7 +116,7 @@ def TestFollowerFailure2B(make_config):
         cfg.sleep(2 * RaftElectionTimeout)
         count, _ = cfg.nCommitted(index)
         if count > 0:
-            cfg.fail(f"{count} committed but no majority")
+            cfg.fail(f"{count} committed but no majority", kind="wrong result")
 
         cfg.end()
 
@@ -150,7 +150,7 @@ def TestLeaderFailure2B(make_config):
         cfg.sleep(2 * RaftElectionTimeout)
         count, _ = cfg.nCommitted(4)
         if count > 0:
-            cfg.fail(f"{count} committed but no majority")
+            cfg.fail(f"{count} committed but no majority", kind="wrong result")
 
         cfg.end()
 
@@ -208,7 +208,7 @@ def TestFailNoAgree2B(make_config):
         cfg.sleep(2 * RaftElectionTimeout)
         count, _ = cfg.nCommitted(index)
         if count > 0:
-            cfg.fail(f"{count} committed but no majority")
+            cfg.fail(f"{count} committed but no majority", kind="wrong result")
 
         # the followers are connected again
         for i in cut:
@@ -378,7 +378,7 @@ def TestCount2B(make_config):
         cfg.checkOneLeader()
         total = rpcs(cfg)
         if total > 30 or total < 1:
-            cfg.fail(f"too many or few RPCs ({total}) to elect initial leader")
+            cfg.fail(f"too many or few RPCs ({total}) to elect initial leader", kind="RPCs for election")
 
         # agreement must need few RPCs
         for attempt in range(5):
@@ -394,7 +394,7 @@ def TestCount2B(make_config):
         cfg.sleep(RaftElectionTimeout)
         idle = rpcs(cfg) - total
         if idle > 3 * 20:
-            cfg.fail(f"too many RPCs ({idle}) for 1 second of idleness")
+            cfg.fail(f"too many RPCs ({idle}) for 1 second of idleness", kind="RPCs while idle")
 
         cfg.end()
 
@@ -429,7 +429,7 @@ def agreeOnTen(cfg):
     if any(cfg.GetState(i)[0] != term for i in range(cfg.n)):
         return None
     if total2 - total1 > (iters + 1 + 3) * 3:
-        cfg.fail(f"too many RPCs ({total2 - total1}) for {iters} entries")
+        cfg.fail(f"too many RPCs ({total2 - total1}) for {iters} entries", kind="RPCs for entries")
     return total2
 
 

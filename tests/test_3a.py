@@ -69,9 +69,9 @@ def TestOnePartition3A(make_config):
         get = cfg.spawn("Get in the minority", c.Get, "1")  # may return any of the values
         cfg.sleep(1)
         if not put.is_alive():
-            cfg.fail("Put in minority completed")
+            cfg.fail("Put in minority completed", kind="served by a minority")
         if not get.is_alive():
-            cfg.fail("Get in minority completed")
+            cfg.fail("Get in minority completed", kind="served by a minority")
         a.check("1", "14")
         a.Put("1", "16")
         a.check("1", "16")
@@ -85,7 +85,7 @@ def TestOnePartition3A(make_config):
         for thread, name in ((put, "Put"), (get, "Get")):
             cfg.wait_for(thread, 3)
             if thread.is_alive():
-                cfg.fail(f"{name} did not complete")
+                cfg.fail(f"{name} did not complete", kind="no progress")
         first.check("1", "15")
         cfg.end()
 

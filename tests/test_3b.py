@@ -58,7 +58,7 @@ def TestSnapshotSize3B(make_config):
             client.check("x", "1")
         cfg.check_log_size()
         if (size := cfg.SnapshotSize()) > limit:
-            cfg.fail(f"snapshot too large ({size} > {limit})")
+            cfg.fail(f"snapshot too large ({size} > {limit})", kind="snapshot too large")
         cfg.end()
 
 

@@ -37,8 +37,6 @@ MAX_COLUMNS_LINES = 60  # the last lines of --columns
 MAX_COMPARED = 10  # lines of a log
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
-BEFORE_THREADS = "; its threads are"  # ends the line that raft.config writes when a test fails
-THREAD_LINE = re.compile(r" *[\d.]+ s {6}")
 COLUMN_WIDTH = 40  # characters for each server in a text file
 
 Section = tuple[str, str]  # title and text
@@ -192,12 +190,12 @@ class TrialReport:
     def _events(self) -> list[str]:
         """Return the test's steps until it ended, and its threads' positions if one waited for a lock or hung."""
         events = self._trial.events if self._trial else []
-        end = next((n for n, line in enumerate(events, 1) if line.endswith(BEFORE_THREADS)), len(events))
-        threads = [line for line in events[end:] if THREAD_LINE.match(line)]
-        steps = events[:end] if self._settings.columns else shorten_log(events[:end])
-        if self._record.cause in HANGS or any("waiting for" in line for line in threads):
-            return [*steps, *threads]
-        return [line.removesuffix(BEFORE_THREADS) for line in steps]
+        end = next((n for n, step in enumerate(events, 1) if step.kind == "end"), len(events))
+        threads = [step for step in events[end:] if step.kind == "thread"]
+        steps: list[str] = [*events[:end]] if self._settings.columns else shorten_log(events[:end])
+        if threads and (self._record.cause in HANGS or any("waiting for" in line for line in threads)):
+            return [*steps[:-1], f"{steps[-1]}; its threads are", *threads]
+        return steps
 
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""

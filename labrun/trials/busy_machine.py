@@ -20,6 +20,7 @@ from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
 from labrun.watchers.rule_check import RuleCheck
 from labwatch.journal import Event, Failed, Sent, Took
+from raft._harness.failures import FailureKind, kind_of
 from raft.config import LabFailure
 
 __tracebackhide__ = True
@@ -29,11 +30,7 @@ RECENT = 15.0  # s before a failure in which standstills count. The lab waits at
 MIN_LOST: dict[Cause, float] = {"lab": 0.25, "deadlock": 2.0, "timeout": 2.0}
 """The seconds of standstill that can explain a failure, by its cause. A quarter of a second can start an election."""
 
-WRONG_RESULTS = (
-    "(>1) leaders", "apply error", "committed values do not match", "committed but no majority", "must return",
-    "must be an ApplyMsg", "not linearizable", "get wrong value", "in Append result", "in minority completed",
-)  # fmt: skip
-"""Parts of the lab's messages about results that no delay explains."""
+WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
 
 # A flood is measured by the gaps between the RPCs from one server to another, because standstills lower its mean rate.
 SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.
@@ -81,7 +78,7 @@ def _judge_overload(run: TrialRun, error: BaseException) -> bool:
 
 
 def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequence[Event]) -> bool:
-    if run.busy_loop or run.self_deadlocks or any(part in message_of(error) for part in WRONG_RESULTS):
+    if run.busy_loop or run.self_deadlocks or kind_of(error) in WRONG_RESULTS:
         return True
     if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
         return True  # no server even tried to become the leader

@@ -14,6 +14,7 @@ from labrun.solution.service import files_of_service
 from labrun.watchers.locked_calls import line_of
 from labwatch import Broken
 from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
+from raft._harness.failures import kind_of
 from raft._harness.threads import describe_exception, is_of_program
 
 if TYPE_CHECKING:
@@ -48,6 +49,8 @@ def causes_of(
             complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
             broken=broken,
             error=None if error is None else _raised(error),
+            failure=kind_of(error),
+            holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
             threads=run.trial.threads if run.trial else (),
             service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
             has_busy_loop=run.busy_loop is not None,
@@ -65,8 +68,11 @@ def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     from labwatch.views.trial_index import ServiceEvidence
 
     source = Source(files_of_service(service)[:MAX_FILES])
-    wrong_key = trial.judgement.key if trial.judgement and trial.judgement.verdict == "illegal" else None
-    return ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate, wrong_key)
+    evidence = ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
+    evidence.unexpected_key = trial.unexpected_key
+    if trial.judgement and trial.judgement.verdict == "illegal":
+        evidence.wrong_key, evidence.explanation = trial.judgement.key, trial.judgement.explanation
+    return evidence
 
 
 def _raised(error: BaseException) -> Raised:

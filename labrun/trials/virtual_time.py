@@ -132,7 +132,8 @@ class VirtualTrial(TrialRun):
                 finally:
                     harness.restore()  # later worlds use some of the same modules
         except Endless:
-            raise LabFailure("test took longer than 120 seconds", describe_hang(MAIN_THREAD, self._threads)) from None
+            threads = describe_hang(MAIN_THREAD, self._threads)
+            raise LabFailure("test took longer than 120 seconds", threads, kind="no progress") from None
         except Stuck as e:
             raise hanging_call(e.function, describe_hang(e.ident, self._threads)) from None
         finally:
@@ -152,12 +153,11 @@ class VirtualTrial(TrialRun):
         """Keep and list the facts about the threads of a world that fails. The harness cannot run there any more."""
         stacks = stacks_of(threads)
         self._threads = stacks.busy()
-        lines = list_threads([describe_thread(thread) for thread in self._threads])
+        places = [describe_thread(thread) for thread in self._threads]
         if self.trial is not None:
             self.trial.threads, self.trial.self_deadlocks = self._threads, list(stacks.self_deadlocks())
-            log = ["the test ends here: LabFailure; its threads are", *lines]
-            self.trial.events += [f"{now:8.3f} s  {line}" for line in log]
-        return "\n".join(lines)
+            self.trial.log_end(now, "LabFailure", places)
+        return "\n".join(list_threads(places))
 
     def _start_journal(self, world: World, *, virtual: bool) -> Journal | None:
         """Create the journal, if it is kept or if the paper's rules need it."""

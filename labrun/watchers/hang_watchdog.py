@@ -5,7 +5,7 @@ line, and which thread holds the lock that it waits for.
 
 This module watches trials on real threads. In virtual time the simulated world does it
 (labsim.scheduler.hang_detector), with isolated servers the judge (labrun.isolated), and for Kill the harness
-(raft.config).
+(raft._harness.cluster).
 
 The watchdog counts its looks at the open calls, one a second, instead of reading a clock. On a busy machine it looks
 less often, so a correct Raft does not fail there. It reads the threads' stacks only while a call is overdue. From then
@@ -24,14 +24,13 @@ from functools import lru_cache
 from pathlib import Path
 from types import FrameType
 
-import raft._harness.services
-import raft._harness.without_kill
 import raft.config
 from labrun.solution.locate import Solution
 from labrun.watchers.interruption import make_interruptible
 from labrun.watchers.open_calls import Call, OpenCalls
 from labsim.scheduler.spin_watchdog import in_debugger
 from labsim.scheduler.thread_dump import is_library
+from raft._harness import cluster, observed_raft, services, without_kill
 from raft._harness.frames import copy_frames
 from raft._harness.thread_report import describe_hang
 from raft._harness.threads import Stacks
@@ -47,10 +46,8 @@ FACTORIES = {"make": "Make", "start": "StartKVServer"}  # a Trial's attributes, 
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
-    callers = (
-        *(str(module.__file__) for module in (raft.config, raft._harness.services, raft._harness.without_kill)),
-        str(test),
-    )
+    modules = (raft.config, cluster, observed_raft, services, without_kill)
+    callers = (*(str(module.__file__) for module in modules), str(test))
     owns = lru_cache(maxsize=1024)(solution.owns)
 
     def is_call(frame: FrameType) -> bool:
@@ -58,14 +55,14 @@ def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
         if back is None or back.f_code.co_filename not in callers:
             return False
         file = frame.f_code.co_filename
-        return file not in callers and owns(file) and not raft.config.serves_killed_raft(back)
+        return file not in callers and owns(file) and not cluster.serves_killed_raft(back)
 
     return is_call
 
 
 def hanging_call(function: str, threads: str) -> LabFailure:
     """Return the failure for a call that has not returned, with a description of the threads that it waits for."""
-    return LabFailure(f"{function} has not returned for {PATIENCE:g} s", threads, cause="deadlock")
+    return LabFailure(f"{function} has not returned for {PATIENCE:g} s", threads, cause="deadlock", kind="no return")
 
 
 def _is_debugging() -> bool:

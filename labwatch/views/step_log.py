@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 import itertools
-import re
 from collections.abc import Iterator, Sequence
+
+from raft._harness.steps import Step
 
 MAX_STEPS = 20  # lines before the first failure
 MAX_LATER = 3  # lines after it
 
-_SERVER = re.compile(r" *([\d.]+) s  (start|crash|connect|disconnect) (\d+)")
-_AGREEMENT = re.compile(r" *[\d.]+ s  one\(")
-_FAILURE = re.compile(r" *[\d.]+ s  FAILED")
 _INDENT = " " * 12  # the width of a line's time
 
 
-def shorten_log(lines: Sequence[str]) -> list[str]:
+def shorten_log(log: Sequence[Step]) -> list[str]:
     """Return a short log as it is. In a long one, merge similar steps, and keep the last ones before the failure."""
-    failure = next((n for n, line in enumerate(lines) if _FAILURE.match(line)), len(lines))
-    steps, later = list(lines[:failure]), list(lines[failure:])
-    if len(steps) > MAX_STEPS:
-        steps = list(_merge_agreements(list(_merge_servers(steps))))
+    failure = next((n for n, step in enumerate(log) if step.kind == "failure"), len(log))
+    steps: list[str] = list(_merge(log[:failure]) if failure > MAX_STEPS else log[:failure])
+    later: list[str] = list(log[failure:])
     if len(steps) > MAX_STEPS:
         left_out = len(steps) - MAX_STEPS + 1
         steps[:left_out] = [f"{_INDENT}({left_out} earlier lines; --columns and --picture show these steps)"]
@@ -29,25 +26,24 @@ def shorten_log(lines: Sequence[str]) -> list[str]:
     return [*steps, *later]
 
 
-def _merge_servers(lines: list[str]) -> Iterator[str]:
-    """Merge a step that the test takes for several servers at once, as in "connect 0, 1, 2"."""
-    merged, first = "", None
-    for line in lines:
-        step = _SERVER.fullmatch(line)
-        if step and first and step[2] == first[2] and float(step[1]) - float(first[1]) < 0.01:
-            merged += f", {step[3]}"
-            continue
-        if merged:
-            yield merged
-        merged, first = line, step
-    if merged:
-        yield merged
-
-
-def _merge_agreements(lines: list[str]) -> Iterator[str]:
-    """Keep the first and the last of many consecutive agreements."""
-    for is_agreement, group in itertools.groupby(lines, lambda line: bool(_AGREEMENT.match(line))):
+def _merge(log: Sequence[Step]) -> Iterator[str]:
+    """Merge steps for several servers, and keep the first and the last of many consecutive agreements."""
+    for kind, group in itertools.groupby(log, lambda step: step.kind):
         run = list(group)
-        if is_agreement and len(run) > 3:
-            run[1:-1] = [f"{_INDENT}({len(run) - 2} more agreements)"]
-        yield from run
+        if run[0].server is not None:
+            yield from _merge_servers(run)
+        elif kind == "agreement" and len(run) > 3:
+            yield from (run[0], f"{_INDENT}({len(run) - 2} more agreements)", run[-1])
+        else:
+            yield from run
+
+
+def _merge_servers(run: list[Step]) -> list[str]:
+    """Merge a step that the test takes for several servers at once, as in "connect 0, 1, 2"."""
+    merged: list[list[Step]] = []
+    for step in run:
+        if merged and step.seconds - merged[-1][0].seconds < 0.01:
+            merged[-1].append(step)
+        else:
+            merged.append([step])
+    return [", ".join([first, *(str(step.server) for step in others)]) for first, *others in merged]

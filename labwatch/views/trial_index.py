@@ -9,7 +9,6 @@ never arrived. If the journal has dropped events, the index lacks them.
 from __future__ import annotations
 
 import functools
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -25,12 +24,12 @@ from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Sou
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
     from kvraft._harness.operation import Operation
+    from raft._harness.failures import FailureKind
     from raft._harness.threads import ThreadFacts
 
 NO_MESSAGE = Message()
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
 HELD_REPLY = 0.3  # s on the way, after which a reply counts as held back. A hunt does that without an event
-PARTITION = re.compile(r"partition (.*) from (.*)")  # the note that precedes the Connect events of a partition
 
 
 @dataclass
@@ -42,6 +41,8 @@ class ServiceEvidence:
     calls: Sequence[ClerkCall] = ()
     maxraftstate: int = -1
     wrong_key: str | None = None  # if the test has found that the history is not linearizable
+    explanation: str = ""  # of that finding, which the failure has shown
+    unexpected_key: str | None = None  # if a Get has not returned the value that the test expected
 
 
 @dataclass
@@ -57,6 +58,8 @@ class Evidence:
     error: Raised | None = None
     threads: Sequence[ThreadFacts] = ()  # of the solution, when the test failed
     service: ServiceEvidence | None = None  # in lab 3
+    failure: FailureKind = ""  # of the error
+    holds_messages: bool = False  # whether the test has held messages, as a hunt does
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
 
@@ -168,7 +171,6 @@ class TrialIndex:
         self.own_fields: set[str] = set()  # kinds of messages with fields that the paper does not have
         self.has_other_methods = False  # RPCs that the paper does not have
         self.replies_are_reordered = False
-        self.holds_messages = False  # as a hunt does
         self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
         if evidence.error is not None:
             self.errors.append(evidence.error.text)
@@ -186,11 +188,8 @@ class TrialIndex:
                 self.errors.append(event.what)
             elif isinstance(event, j.Failed):
                 self.errors.append(event.text)
-            elif isinstance(event, j.Noted) and event.text.startswith("hold "):
-                self.holds_messages = True
-            elif isinstance(event, j.Noted) and (partition := PARTITION.fullmatch(event.text)):
-                sides = [re.findall(r"\d+", side) for side in partition.groups()]
-                self._cut_off = {int(server) for side in sides if len(side) <= self.n // 2 for server in side}
+            elif isinstance(event, j.Partition):
+                self._cut_off = {i for side in (event.one, event.other) if len(side) <= self.n // 2 for i in side}
 
     def _add_server_event(self, event: j.OfServer, server: Server) -> None:
         server.put |= isinstance(event, (j.Applied, j.AppliedSnapshot, j.Ignored))
@@ -276,10 +275,6 @@ class TrialIndex:
     def time_of(self, number: int) -> float:
         """The time (s) of the event with this number."""
         return next((event.time for event in self.evidence.journal.events if event.number == number), 0.0)
-
-    def failed_with(self, text: str) -> bool:
-        """Whether the message of the trial's failure, or of an exception, contains a text."""
-        return any(text in error for error in self.errors)
 
     def standstills(self) -> list[float]:
         """The length (s) of each period of the trial in which the machine did not let the process run."""

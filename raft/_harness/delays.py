@@ -47,12 +47,10 @@ class Delays:
     """The held messages and the slow services of a cluster.
 
     endnames   for each server, the names of its current ends to all servers
-    note       called with a line for the trial's log
+    note       called with a line for the trial's log, and perhaps its StepKind
     """
 
-    def __init__(
-        self, net: labrpc.Network, endnames: Sequence[Sequence[Hashable]], note: Callable[[str], None]
-    ) -> None:
+    def __init__(self, net: labrpc.Network, endnames: Sequence[Sequence[Hashable]], note: Callable[..., None]) -> None:
         self._net = net
         self._endnames = endnames
         self._note = note
@@ -105,7 +103,7 @@ class Delays:
 
     def _add(self, hold: _Hold) -> None:
         what = " ".join(filter(None, [hold.method, "replies" if hold.is_reply else "requests"]))
-        self._note(f"hold {what} from {sorted(hold.senders)} to {sorted(hold.receivers)}")
+        self._note(f"hold {what} from {sorted(hold.senders)} to {sorted(hold.receivers)}", "hold")
         with self._mu:
             self._holds.append(hold)
         self._net.detain = self._detain

@@ -33,6 +33,9 @@ class Observer(labrpc.Observer, Protocol):
     def connected(self, server: int, yes: bool) -> None:
         """The harness is about to connect the server, or to disconnect it."""
 
+    def partitioned(self, one: list[int], other: list[int]) -> None:
+        """The harness is about to connect the servers within each of two groups, but not across them."""
+
     def saved(self, server: int, incarnation: int, state: bytes, snapshot: bytes) -> None:
         """The server saved its state, its snapshot or both. These are the current contents of its persister."""
 

@@ -1,7 +1,7 @@
 """The judge of a trial: the harness runs in a simulated world here, and each server in its own process.
 
-Nothing of the submission is imported, executed or unpickled here. `Judge.trial` is the world's own Trial, in which
-everything that touches a server is replaced: `make` starts a process and returns a stand-in for the Raft, and the
+Nothing of the submission is imported, executed or unpickled here. `Judge.trial` is the world's own Trial, with the
+judge as the host of its servers: `make` starts a process and returns a stand-in for the Raft, and the
 network hands requests to processes (labrun.isolated.judge.server_proxy).
 
 The world's clock is either virtual (labrun.isolated.judge.shared_clock) or follows real time
@@ -68,26 +68,22 @@ class Judge:
             labrpc=world.import_module("labrpc"),
             api=world.import_module("raft.api"),
         )
-        self._make_config = self.trial.make_config
-        self.trial.make_config = self._start_all
-        self.trial.service = lambda part: part
-        self.trial.crash = self._crash
-        self.trial.places = self._places
-        self.trial.close = self.close
         world.scheduler.outside = self.clock
 
     def _make_trial(self, *trial: Any) -> Any:
-        return self.world.import_module("raft.config").Trial(self._make, *trial)
+        return self.world.import_module("raft.config").Trial(self._make, *trial, host=self)
 
-    # --- what the harness asks for ---
+    # --- what the harness asks of its Host (raft._harness.trial) ---
 
-    def _start_all(self, n: int, **how: Any) -> Any:
+    def prepare(self, n: int) -> None:
         self._ready = {i: self._start(i) for i in range(n)}
         for server in self._ready.values():
             server.wait_until_loaded()
         self.clock.begin_test()
         self.reports.begin_test()
-        return self._make_config(n, **how)
+
+    def service(self, rf: Part) -> Part:
+        return rf  # it hands requests to its process
 
     def _start(self, i: int) -> Server:
         load = msgspec.structs.replace(self._load, me=i, seed=f"{self.trial.seed}:student:{i}:{next(self._starts)}")
@@ -101,14 +97,14 @@ class Judge:
         """Return a process whose server has not been made yet."""
         return self._ready.pop(me, None) or self._start(me)
 
-    def _crash(self, rf: Any) -> bool:
+    def crash(self, rf: Any) -> bool:
         rf.server.end()
         if not self.clock.is_virtual and rf.server.me not in self._ready:
             # In real time, starting a process takes time: begin now, as most servers are started again.
             self._ready[rf.server.me] = self._start(rf.server.me)
         return True
 
-    def _places(self, threads: Collection[object]) -> list[str]:
+    def places(self, threads: Collection[object]) -> list[str]:
         """Where the threads of the servers are. `threads`, which are the harness's own, are left out."""
         lines = []
         for server in [connection.server for connection in self.clock.connections]:

@@ -14,6 +14,7 @@ from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
 from labwatch.source.lines import CallSite, Line
 from raft._harness.observer import NoObserver
+from raft._harness.steps import Step, StepKind
 from raft.config import LabFailure, LeakWarning, Trial
 
 MAX_RACES = 1000  # of a trial
@@ -56,7 +57,7 @@ class Reports:
 
     def fail(self, failure: LabFailure) -> None:
         """Keep a failure, which the next method of Config raises."""
-        self._note(f"FAILED in the background: {failure}")
+        self._note(f"FAILED in the background: {failure}", "failure")
         self.observer.failed(str(failure), True)
         self._trial.fail_later(failure)
 
@@ -91,8 +92,8 @@ class Reports:
         except Warning as e:  # -W error
             self.fail(LabFailure(f"{type(e).__name__}: {e}", f"{file}:{frame.line}"))
 
-    def _note(self, event: str) -> None:
-        self._trial.events.append(f"{self._now() - self._began:8.3f} s  {event}")
+    def _note(self, event: str, kind: StepKind = "") -> None:
+        self._trial.events.append(Step(self._now() - self._began, event, kind))
 
     # --- may also be called by the scheduler ---
 

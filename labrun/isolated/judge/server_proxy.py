@@ -205,7 +205,7 @@ class Server:
             about = threads.text if threads else ""
             if not about.startswith(self.name):
                 about = f"{self.name}: {about}".removesuffix(": ")
-            raise LabFailure(f"{what} has not returned for {PATIENCE} s", about, cause="deadlock")
+            raise LabFailure(f"{what} has not returned for {PATIENCE} s", about, cause="deadlock", kind="no return")
         if answer.frame is None and self.failure is not None:
             raise self.failure
         return answer.frame

@@ -32,7 +32,7 @@ class ServiceJudge(Judge):
         self._clerks = itertools.count(1)
         self._incarnations: Counter[int] = Counter()  # by server, as the harness counts them
         kind = self.world.import_module("kvraft.config").Trial
-        return kind(self._make, self._start_server, self._make_clerk, *trial, self.clock.is_virtual)
+        return kind(self._make, self._start_server, self._make_clerk, *trial, self.clock.is_virtual, host=self)
 
     def _start_server(self, ends: Sequence[Any], me: int, persister: Any, maxraftstate: int) -> Part:
         """Start a process for a server. The harness calls this as the solution's StartKVServer."""

@@ -75,7 +75,7 @@ class IsolatedTrial(VirtualTrial):
 
                 world.run(self._test(world), make_config)
         except Endless as e:
-            raise LabFailure("test took longer than 120 seconds", str(e)) from None
+            raise LabFailure("test took longer than 120 seconds", str(e), kind="no progress") from None
         if self._unelected is not None:
             raise self._unelected
 

@@ -42,7 +42,7 @@ from raft._harness.threads import Stacks, describe_exception, innermost_line
 
 __tracebackhide__ = True
 
-LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in raft.config
+LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in raft._harness.cluster
 NOT_THE_STUDENTS = (
     *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)),
     str(HOME / "labrun" / "isolated"),

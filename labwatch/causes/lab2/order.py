@@ -129,11 +129,11 @@ def first_symptom(trial: TrialIndex, symptoms: Diagnoses) -> list[str]:
     # While a process stands still, its servers look like ones that do not react.
     if first_message(LOCKS, trial) or max(trial.standstills(), default=0.0) >= REACTION_TIME:
         return []
-    if trial.evidence.has_busy_loop and trial.failed_with("has not returned"):
+    if trial.evidence.has_busy_loop and trial.evidence.failure == "no return":
         return []  # the loop holds the lock
     error = trial.evidence.error
     has_raised = error and error.line and trial.source.has_file(error.line.file)
-    left_out = TIMEOUTS if has_raised or trial.holds_messages or threads.delay_messages(trial) else ()
+    left_out = TIMEOUTS if has_raised or trial.evidence.holds_messages or threads.delay_messages(trial) else ()
     if trial.evidence.has_busy_loop:
         left_out = (*TIMEOUTS, threads.calls_wait_for_calls, threads.silent_during_a_call)
     return first_message([diagnose for diagnose in symptoms if diagnose not in left_out], trial)

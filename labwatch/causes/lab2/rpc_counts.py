@@ -36,11 +36,11 @@ def surplus_rpcs(trial: TrialIndex) -> Iterator[str]:
 
 def _counted(trial: TrialIndex) -> list[Call]:
     """The Calls that the failed check has counted; none if the test has failed in another way."""
-    if trial.failed_with("too many or few RPCs"):
+    if trial.evidence.failure == "RPCs for election":
         since = 0.0
-    elif not trial.failed_with("too many RPCs"):
+    elif trial.evidence.failure not in ("RPCs for entries", "RPCs while idle"):
         return []
-    elif trial.failed_with("of idleness") or not trial.accepted:
+    elif trial.evidence.failure == "RPCs while idle" or not trial.accepted:
         since = trial.end - IDLE_TIME
     else:  # since the check for a leader before the last attempt. Each attempt has another term
         first = next(took for took in trial.accepted if took.term == trial.accepted[-1].term)

@@ -21,8 +21,6 @@ from labwatch.views.service_index import Entry, ServiceIndex, fields_of
 from labwatch.views.trial_index import TrialIndex
 from raft._harness.threads import ThreadFacts
 
-HANG_FAILURES = ("has not returned", "did not complete", "took longer than")
-TOO_SLOW = "Operations completed too slowly"
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 LONG = 3.0  # s that an operation does not need while all servers are connected
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
@@ -34,7 +32,7 @@ SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for a
 def hanging(service: ServiceIndex) -> list[Operation]:
     """The operations that had not returned for long when the test failed for that reason, the oldest first."""
     trial = service.trial
-    if not any(map(trial.failed_with, HANG_FAILURES)):
+    if trial.evidence.failure not in ("no return", "no progress"):
         return []
     return [o for o in service.operations if o.returned == math.inf and o.called < trial.end - LONG]
 
@@ -68,7 +66,7 @@ def _line(thread: ThreadFacts) -> Line:
 def source_waits_with_lock(service: ServiceIndex) -> Iterator[str]:
     """Operations hang or are slow, handlers answer late, and a line of the service waits with a lock held."""
     late = any(call.ended - call.sent > SLOW_STEP for call in service.evidence.calls[-10 * service.trial.n :])
-    if late and (hanging(service) or service.trial.failed_with(TOO_SLOW)):
+    if late and (hanging(service) or service.trial.evidence.failure == "too slow"):
         for line, lock in code_patterns.waits_with_lock(service.evidence.source):
             yield (
                 f"{line}, in {line.function}, waits while it holds {lock}, so no other thread can take that lock, for "
@@ -187,7 +185,7 @@ def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall
 
 def slow_step(service: ServiceIndex) -> Iterator[str]:
     """The speed test failed, and most operations lose much time at the same step."""
-    if not service.trial.failed_with(TOO_SLOW):
+    if service.trial.evidence.failure != "too slow":
         return
     trial = service.trial
     carrying: dict[int, list[tuple[int, float]]] = defaultdict(list)  # by leader: each new last index, and when, s
@@ -249,9 +247,9 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[str]:
     """The test failed because the largest log or snapshot is too large."""
     trial = service.trial
     last = {server: known.saves[-1] for server, known in trial.servers.items() if known.saves}
-    if last and trial.failed_with("logs were not trimmed"):
+    if last and trial.evidence.failure == "log too large":
         yield from _explain_long_log(service, max(last, key=lambda server: last[server].state))
-    if last and trial.failed_with("snapshot too large"):
+    if last and trial.evidence.failure == "snapshot too large":
         server = max(last, key=lambda server: last[server].snapshot)
         made = trial.servers[server].made_snapshots
         if made and service.evidence.maxraftstate < 0:

@@ -19,7 +19,7 @@ from raft._harness.differences import short_repr
 
 def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
     """The test failed because an operation returned whose clerk could reach only servers without a majority."""
-    if not service.trial.failed_with("in minority completed"):
+    if service.trial.evidence.failure != "served by a minority":
         return
     for operation in service.operations:
         answer = service.answer(operation)
@@ -85,7 +85,7 @@ def contradicted_get(service: ServiceIndex) -> Iterator[str]:
     )
     for explain in explanations if service.shows_operations() else ():
         yield from explain(service, contradiction)
-    if not service.trial.failed_with(str(contradiction)):
+    if str(contradiction) not in service.evidence.explanation:
         yield str(contradiction)
 
 
@@ -166,7 +166,7 @@ def write_returned_early(service: ServiceIndex) -> Iterator[str]:
     """The test found a wrong result on a key, and a write on that key returned before any server had applied it."""
     for write in service.evidence.history if service.shows_operations() else ():
         is_finished = write.kind != "Get" and write.returned < math.inf
-        is_wrong = write.key == service.evidence.wrong_key or service.trial.failed_with(f"Get({write.key}): expected")
+        is_wrong = write.key in (service.evidence.wrong_key, service.evidence.unexpected_key)
         if is_finished and is_wrong and not _is_committed(service, write):
             yield from _explain_early_return(service, write)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from labwatch.views.step_log import MAX_STEPS, shorten_log
 from raft._harness.differences import around_difference, around_index, describe_commands
+from raft._harness.steps import Step
 
 
 def test_log_is_shown_around_an_index() -> None:
@@ -22,18 +23,18 @@ def test_texts_are_shown_around_their_first_difference() -> None:
     assert around_difference("ab", "ac") == ("ab", "ac")
 
 
-def log(*steps: tuple[float, str]) -> list[str]:
-    return [f"{time:8.3f} s  {step}" for time, step in steps]
+def log(*steps: tuple) -> list[Step]:
+    return [Step(*step) for step in steps]
 
 
 def test_short_log_is_unchanged() -> None:
-    lines = log((0, "start 0"), (0, "start 1"), *[(1, "one(7): index 1, applied by 2")] * 5, (2, "FAILED x"))
+    lines = log((0, "start 0"), (0, "start 1"), *[(1, "one(7): index 1, applied by 2")] * 5, (2, "FAILED x", "failure"))
     assert shorten_log(lines) == lines
 
 
 def test_long_log_merges_servers_and_agreements() -> None:
-    agreements = [(2 + index, f"one({index})") for index in range(50)]
-    lines = log((0, "connect 0"), (0, "connect 1"), (1, "connect 2"), *agreements, (60, "FAILED x"))
+    agreements = [(2 + index, f"one({index})", "agreement") for index in range(50)]
+    lines = log(*[(i // 2, f"connect {i}", "connect", i) for i in range(3)], *agreements, (60, "FAILED x", "failure"))
     assert [line[12:] for line in shorten_log(lines)] == [
         "connect 0, 1",
         "connect 2",
@@ -46,7 +47,7 @@ def test_long_log_merges_servers_and_agreements() -> None:
 
 def test_long_log_keeps_the_steps_before_the_first_failure() -> None:
     steps = [(time, f"{'connect' if time % 2 else 'disconnect'} {time % 5}") for time in range(170)]
-    failures = [(170, f"FAILED in the background: {n}") for n in range(30)]
+    failures = [(170, f"FAILED in the background: {n}", "failure") for n in range(30)]
     lines = log(*steps, *failures, (171, "the test ends here: LabFailure"))
     short = shorten_log(lines)
     assert short[0].strip() == "(151 earlier lines; --columns and --picture show these steps)"

@@ -530,7 +530,7 @@ def test_leader_may_ignore_replies_that_the_network_reorders(is_reordered: bool)
 
 def test_minority_of_a_partition_is_not_connected() -> None:
     trial = FakeTrial()
-    trial.journal.noted("partition [0, 2] from [1]")
+    trial.journal.partitioned([0, 2], [1])
     for server in range(3):
         trial.journal.connected(server, True)
     servers = TrialIndex(Evidence(trial.journal, Source([]))).servers

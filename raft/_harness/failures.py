@@ -1,0 +1,45 @@
+"""The exception with which the harness fails a test."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+FailureKind = Literal[
+    "",  # any other failure
+    "wrong result",  # a result that no delay explains, such as two leaders in one term
+    "served by a minority",  # also a wrong result: an operation completed without a majority
+    "no return",  # a call into the solution has not returned
+    "no progress",  # the test waited in vain, or took too long
+    "too slow",  # the operations of lab 3 take too long on average
+    "RPCs for election",  # too many or too few
+    "RPCs for entries",  # too many
+    "RPCs while idle",  # too many
+    "log too large",
+    "snapshot too large",
+]
+"""What a check has found. Diagnoses use the kind, so that they need not search the message."""
+
+
+class LabFailure(AssertionError):
+    """A lab test failed.
+
+    `message` is the lab's own sentence, without the facts of this run. `cause` is a word for programs: "lab" for a
+    check of the lab, or "died", "exit", "memory", "deadlock" and others (see labrun.record). `kind` is a FailureKind.
+    """
+
+    __module__ = "raft.config"  # where tests find it
+    cause = "lab"
+
+    def __init__(self, message: str, facts: str = "", *, cause: str = "", kind: FailureKind = "") -> None:
+        super().__init__(f"{message}: {facts}" if facts else message)
+        self.message = message
+        self.cause = cause or self.cause
+        self.kind = kind
+
+
+def kind_of(error: BaseException | None) -> FailureKind:
+    """Return the kind of a LabFailure, also of a simulated world's copy of the class. Other errors have the kind ""."""
+    kind: FailureKind = vars(error).get("kind", "") if isinstance(error, AssertionError) else ""
+    return kind

@@ -1,0 +1,52 @@
+"""The solution's Raft as a test uses it: the harness checks its answers, and shows them to the observer."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from raft._harness.failures import LabFailure
+from raft._harness.observer import Observer
+from raft.api import Raft
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+
+class ObservedRaft:
+    """A solution's Raft that reports the answers of GetState and Start to the observer.
+
+    All other attributes are read and set on the solution's object.
+    """
+
+    def __init__(self, rf: Raft, server: int, incarnation: int, observer: Observer) -> None:
+        vars(self).update(_rf=rf, _instance=(server, incarnation), _observer=observer)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._rf, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        setattr(self._rf, name, value)
+
+    def GetState(self) -> Any:
+        self._observer.asked(*self._instance)
+        state = self._rf.GetState()
+        self._observer.said(*self._instance, state)
+        return state
+
+    def Start(self, command: Any) -> Any:
+        answer = self._rf.Start(command)
+        server, incarnation = self._instance
+        self._observer.took(server, incarnation, command, answer)
+        if not (isinstance(answer, (tuple, list)) and len(answer) == 3):
+            raise LabFailure(
+                "Start must return (index, term, isLeader)", f"server {server} returned {answer!r}", kind="wrong result"
+            )
+        return answer
+
+
+def check_methods(rf: object) -> None:
+    """Raise LabFailure if the result of Make is not a Raft."""
+    for method in ("GetState", "Start"):
+        if not callable(getattr(rf, method, None)):
+            raise LabFailure(
+                f"Make must return a Raft with a method {method}", f"it returned {rf!r}", kind="wrong result"
+            )
