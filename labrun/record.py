@@ -86,6 +86,7 @@ class Record:
     picture: str | None = None  # its file, relative to the report; an absolute path without a report
     journal: str | None = None  # its file, like `picture`; a .txt file beside it has columns
     virtual: bool = False  # always follows from `mode`
+    broken_rules: tuple[str, ...] = ()  # the short name of each rule in `broken`, such as "two votes"
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

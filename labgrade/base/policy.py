@@ -38,6 +38,7 @@ from msgspec import Meta
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
 from labgrade.worker.run_folder import Stage
+from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
 from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES, part_of
 from labrun.scoring import POINTS, NotRun, Rule, Scoring
@@ -45,7 +46,7 @@ from labrun.trials_table import counted
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)
-Paper = Literal["off", "warn", "fail"]
+Paper = PaperRules
 Count = Annotated[int, Meta(ge=0)]
 Positive = Annotated[int, Meta(ge=1)]
 Amount = Annotated[float, Meta(ge=0, le=1e9)]

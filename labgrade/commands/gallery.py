@@ -200,10 +200,9 @@ def _probability(failures: range, trials: int, rate: float) -> float:
 
 
 def _broken_rules(records: Sequence[Record]) -> tuple[float, str]:
-    """The share of trials that broke a rule of the paper, and the place in the paper of the most frequent one."""
-    broken = [message for record in records for message in record.broken[:1]]
-    places = Counter(message.rpartition("(")[2].removesuffix(")") for message in broken)
-    return len(broken) / len(records), f" | {places.most_common(1)[0][0]}" if broken else ""
+    """The share of trials that broke a rule of the paper, and the name of the most frequent one."""
+    broken = Counter(rule for record in records for rule in record.broken_rules[:1])
+    return broken.total() / len(records), f" | {broken.most_common(1)[0][0]}" if broken else ""
 
 
 def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> None:

@@ -4,10 +4,10 @@ A handout contains the lab, its tests, the manual's pages for students (labgrade
 skeleton as `raft/raft.py`. It does not contain solutions, `labgrade` or `tests/harness/staff`. README.md and
 pyproject.toml come from `templates/`.
 
-`.lab.json` stores the lab's version and a digest of each file. `update` uses it to recognise files that the student has
-not changed. It replaces these, or removes them if the new lab lacks them. The student's own files stay, and the
-new version of a changed file is written beside it as `NAME.new`. `raft/raft.py` and the service of lab 3 always belong
-to the student.
+`.lab.json` stores the lab's version, the rules of grading and a digest of each file. `update` uses it to recognise
+files that the student has not changed. It replaces these, or removes them if the new lab lacks them. The student's own
+files stay, and the new version of a changed file is written beside it as `NAME.new`. `raft/raft.py` and the service of
+lab 3 always belong to the student.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import json
 import re
 import shutil
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from string import Template
 from typing import Any
@@ -45,6 +45,14 @@ HARNESS = """
 
 `pytest tests/harness` tests the code that judges your Raft. You do not need to run it.
 """
+
+
+@dataclass(frozen=True)
+class Rules:
+    """How a course grades, as its handout says."""
+
+    text: str = ""  # the section of the README
+    tests: Sequence[str] = ()  # that are graded
 
 
 @dataclass(frozen=True)
@@ -89,15 +97,16 @@ class Handout:
                 harness=self.harness and any(name.startswith("tests/harness/") for name in before),
             )
             with scratch_folder() as scratch:
-                updated._write(scratch / "lab", _read_grading_rules(destination / "README.md"))
+                earlier = Rules(**manifest["grading"]) if "grading" in manifest else _rules_in_readme(destination)
+                updated._write(scratch / "lab", earlier)
                 return _merge(scratch / "lab", destination, before, str(manifest["lab"]))
         except OSError as e:
             raise GradingError(f"{e.filename}: {e.strerror}: --update needs a folder made by handout") from None
         except (ValueError, KeyError, TypeError):
             raise GradingError(f"{destination / MANIFEST} is damaged: make a new handout, and copy your Raft") from None
 
-    def _write(self, to: Path, grading_rules: str = "") -> None:
-        """Write the handout. Without a policy, its README has the `grading_rules` of an earlier one."""
+    def _write(self, to: Path, earlier: Rules | None = None) -> None:
+        """Write the handout. Without a policy, its README has the rules of an `earlier` one."""
         parts = [part for part in ALL_PARTS if part <= self.part]
         later = {file_of_part(part) for part in ALL_PARTS if part not in parts}
         _write_lab(to, to / "tests", omit=later)
@@ -116,14 +125,14 @@ class Handout:
             page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages)
             (to / "docs" / name).write_text(page, encoding="utf-8")
         rows = "\n".join(f"| {part} | {ALL_PARTS[part]} | `pytest -m {part}` |" for part in parts)
-        rules = in_words(self.grading, self.names) if self.grading else grading_rules
-        more = f"\n{GRADED}\n\n{rules}\n" * bool(rules) + HARNESS * self.harness
+        rules = Rules(in_words(self.grading, self.names), self.names) if self.grading else earlier or Rules()
+        more = f"\n{GRADED}\n\n{rules.text}\n" * bool(rules.text) + HARNESS * self.harness
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
-        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules, to / "tests"), more=more, **service)
+        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules.tests, to / "tests"), more=more, **service)
         files = {str(path.relative_to(to)): _digest(path) for path in sorted(to.rglob("*")) if path.is_file()}
         for solution in SOLUTIONS:
             del files[solution]
-        manifest = {"lab": lab_version(), "files": files, "tests": digests_of_tests()}
+        manifest = {"lab": lab_version(), "files": files, "tests": digests_of_tests(), "grading": asdict(rules)}
         (to / MANIFEST).write_text(json.dumps(manifest, indent=1))
 
 
@@ -210,9 +219,8 @@ def _digest(file: Path) -> str:
     return hashlib.sha256(content.replace(b"\r\n", b"\n") if is_text else content).hexdigest()
 
 
-def _say_graded_parts(rules: str, folder: Path) -> str:
-    """Say which parts are graded, given the README's rules of grading and the handout's folder of tests."""
-    tests = re.findall(r"^\| (Test\w+) \|", rules, re.MULTILINE)
+def _say_graded_parts(tests: Sequence[str], folder: Path) -> str:
+    """Say which parts are graded, given the graded tests and the handout's folder of tests."""
     if not tests:
         return "Your course tells you which parts are graded."
     said = f"The tests of {parts_in_words(tests)} are graded: see [How you are graded](#how-you-are-graded)."
@@ -221,8 +229,9 @@ def _say_graded_parts(rules: str, folder: Path) -> str:
     return said
 
 
-def _read_grading_rules(readme: Path) -> str:
-    """Return what a student's README says about grading."""
+def _rules_in_readme(folder: Path) -> Rules:
+    """Read the rules from the README of an earlier release's handout, whose manifest lacks them."""
+    readme = folder / "README.md"
     text = readme.read_text(encoding="utf-8", errors="replace") if readme.is_file() else ""
     found = re.search(rf"^{re.escape(GRADED)}\n\n(.*?)\n*(?=^## |\Z)", text, re.DOTALL | re.MULTILINE)
-    return found[1] if found else ""
+    return Rules(found[1], re.findall(r"^\| (Test\w+) \|", found[1], re.MULTILINE)) if found else Rules()

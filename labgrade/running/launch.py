@@ -73,8 +73,7 @@ class Processes:
         g, stage, submission = self.grading, block.stage, block.graded.submission
         isolated = g.isolated(stage)
         mode: Mode = "virtual" if g.virtual(stage) else "isolated" if isolated else "real"
-        warns = g.paper == "warn" and stage != "hunt"
-        plan = Plan(stage, mode, g.seed, copy, lab_version(), submission.digest, trials, warns, isolated)
+        plan = Plan(stage, mode, g.seed, copy, lab_version(), submission.digest, trials, isolated=isolated)
         run.prepare(plan, Task(trials, submission.called, servers))
 
     def start(
@@ -101,15 +100,13 @@ class Processes:
             limits_of_server = Limits(memory=address_space, seconds=seconds, processes=512 * MAX_SERVERS)
             servers = describe_servers(self._sandbox, limits_of_server)
         self.plan(block, run, todo, str(copy), servers)
-        # With --trials=1, pytest would check the paper's rules even if the policy does not want it.
-        trials = max(2, *(key.trial + 1 for key in todo))
+        trials = max(key.trial for key in todo) + 1
         arguments = [
             *pytest_arguments(g),
             *("-p", "labgrade.worker.plugin", f"--grading={run.box}", f"--report={run.box / 'report'}"),
             *([f"--{g.mode}"] if g.mode != "real" else []),
             *(["--isolate", "-p", "labgrade.sandbox.servers"] if judge else []),
-            *(["--paper"] if g.paper != "off" else []),
-            f"--hunt={g.hunt}x" if stage == "hunt" else f"--trials={trials}",
+            *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             *options,
             *([f"--service={solution if g.trusted else _find_service(copy)}"] if lab_3 else []),
             *([] if lab_3 and g.trusted else [f"--raft={solution}"]),

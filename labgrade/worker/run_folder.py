@@ -80,7 +80,7 @@ class Plan:
     lab: str  # the lab's version
     solution: str  # a digest of the submission
     todo: list[Key] = field(default_factory=list)
-    forgives: bool = False  # whether a broken rule of the paper is a warning instead of a failure
+    forgives: bool = False  # an earlier release ran --paper for `warn`, so its failures of that cause are warnings
     isolated: bool | None = None  # whether a judge runs the trials; None if an earlier release has run them
 
 
@@ -207,6 +207,7 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
         repeat=shown(record.repeat),
         warnings=_shown(record.warnings),
         broken=_shown(record.broken),
+        broken_rules=_shown(record.broken_rules),
         unchecked=_shown(record.unchecked),
         causes=_shown(record.causes) if failed else (),
         story="\n".join(shown(line) for line in record.story[:MAX_STORY].splitlines()) if failed else "",

@@ -7,11 +7,13 @@ conftest.py files, and a name that is taken already is left to its owner.
 from __future__ import annotations
 
 import re
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple, get_args
 
 import pytest
 
 from labrun.command_line import pytest_internals
+
+PaperRules = Literal["off", "warn", "fail"]
 
 RACE_SHARE = 0.02  # finds nearly all races within twenty seeds, and costs little time
 
@@ -110,6 +112,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
         **FLAG,
         "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term "
         "(default: warn if each test runs once)",
+    },
+    "--paper-rules": {
+        "choices": get_args(PaperRules),
+        "help": "what a broken rule of the paper does to a trial that passes the lab's checks: nothing ('off'), a "
+        "warning in each trial ('warn'), or a failure ('fail', the same as --paper)",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--which-half": {

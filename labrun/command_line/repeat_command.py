@@ -9,7 +9,7 @@ import pytest
 
 from labrun import TESTS
 from labrun.command_line import shell
-from labrun.command_line.options import words_of
+from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import Settings, get_settings
 from labrun.record import NodeId
 
@@ -35,6 +35,8 @@ def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
+    if get_option(config, "--paper-rules") == "fail" and "--paper" not in (*words, *omitted):
+        words += ["--paper"]  # which students' handouts of all releases know
     if config.getini("trials") not in ("", "1") and not settings.hunt:
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(node.trial))]

@@ -17,7 +17,16 @@ from typing import TYPE_CHECKING
 import pytest
 
 from labrun import HOME, released_names
-from labrun.command_line.options import RACE_SHARE, TAKEN_NAMES, Amount, get_option, parse_amount, parse_count, words_of
+from labrun.command_line.options import (
+    RACE_SHARE,
+    TAKEN_NAMES,
+    Amount,
+    PaperRules,
+    get_option,
+    parse_amount,
+    parse_count,
+    words_of,
+)
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import RAFT_FILE, has_references
 from labrun.record import Mode
@@ -43,7 +52,7 @@ class Settings:
     sim_check: bool  # run each trial twice, and compare
     schedule: Schedule
     race_share: float | None  # the value of --race-share, or None without the race detector
-    paper: bool  # fail a test that breaks a rule of the paper
+    paper_rules: PaperRules | None  # None: warn if each test runs once
     isolate: bool  # each server in its own process
     columns: bool  # show the journal of a failed trial
     hunt: Amount | None  # run random scenarios instead of the lab's tests
@@ -52,6 +61,11 @@ class Settings:
     taken: list[str]  # options that belong to another plugin or a conftest.py
     repeatable: list[str]  # --raft and --service with their values, for repeat commands
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
+
+    @property
+    def paper(self) -> bool:
+        """Whether a broken rule of the paper fails a test."""
+        return self.paper_rules == "fail"
 
     @property
     def mode(self) -> Mode:
@@ -94,7 +108,7 @@ def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:
         settings,
         seeds=Seeds(marker.kwargs["seed"]),
         sim=True,
-        paper=True,
+        paper_rules="fail",
         race_share=marker.kwargs.get("race", settings.race_share),
         schedule=marker.kwargs.get("schedule", settings.schedule),
     )
@@ -127,7 +141,11 @@ def _read(config: pytest.Config) -> Settings:
     isolate = bool(get_option(config, "--isolate"))
     which_half = bool(get_option(config, "--which-half"))
     share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
+    paper, paper_rules = get_option(config, "--paper"), get_option(config, "--paper-rules")
+    forgives = paper_rules in ("off", "warn")
     for wrong, message in (
+        (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
+        (hunt and forgives, "--hunt needs the paper's rules: remove --paper-rules"),
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
@@ -163,7 +181,7 @@ def _read(config: pytest.Config) -> Settings:
         sim_check=sim_check,
         schedule=schedule or "random",
         race_share=None if not race else RACE_SHARE if share is None else share,
-        paper=bool(get_option(config, "--paper")) or hunt is not None,
+        paper_rules="fail" if paper or hunt else paper_rules,
         isolate=isolate,
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,

@@ -15,6 +15,7 @@ from labrun.hunt.scenario import Scenario, ScenarioRun
 from labrun.hunt.situations import Situation, Situations
 from labrun.record import Cause, cause_of, message_of, without_numbers
 from labrun.solution.locate import Solution, SolutionError
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported, World
@@ -34,13 +35,13 @@ class ScenarioTrial(VirtualTrial):
     scenario_run: ScenarioRun | None = field(default=None, init=False)
     situations: Situations = field(default_factory=Situations, init=False)
 
-    def _start_journal(self, world: World, *, virtual: bool) -> Journal | None:
-        journal = super()._start_journal(world, virtual=virtual)
+    def _start_journal(self, world: World) -> Journal | None:
+        journal = super()._start_journal(world)
         assert journal is not None
         journal.listen(self.situations.see, self.situations.KINDS)
         return journal
 
-    def _test(self, world: World) -> Callable[[Callable[..., Config]], object]:
+    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
         assert self.rules is not None
         self.scenario_run = ScenarioRun(self.scenario, self.rules, wait_for_calls=self.wait_for_calls)
         return self.scenario_run.run
@@ -103,7 +104,7 @@ def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bo
     trial = target.trial(scenario, seed, wait_for_calls=wait_for_calls)
     outcome = Outcome(scenario, seed, wait_for_calls)
     try:
-        trial.run_and_check(repeatable=False)
+        trial.run()
     except (SolutionError, Unsupported):
         raise
     except Exception as e:

@@ -32,7 +32,7 @@ from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
 from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
-from labrun.trials.virtual_time import no_output
+from labrun.trials.world_trial import no_output
 from labrun.trials_table import counted
 from labsim import Unsupported
 from raft._harness.threads import Place
@@ -131,7 +131,7 @@ class HuntRunner(ItemRunner):
         )
         try:
             with no_output():
-                self.execution.run_and_check(repeatable=False)
+                self.execution.run()
         except Exception as e:
             self._error = e
 

@@ -39,14 +39,16 @@ from labrun.solution.service import find_service, needs_service
 from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import causes_of
 from labrun.trials.real_time import RealTrial
-from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
+from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector
 from labrun.trials.which_half import TRIALS, Half, compare_halves
+from labrun.trials.world_trial import no_output
 from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 from labsim.scheduler.thread_dump import is_library
 
 if TYPE_CHECKING:
-    from raft.config import Config
+    pass
 
 __tracebackhide__ = True
 
@@ -60,7 +62,7 @@ FAILURES = pytest.StashKey[Counter[Kind]]()  # how many failures of each kind th
 class ItemRunner(ABC):
     """Runs one pytest item: a trial of a lab test, or a search for a failing scenario (--hunt)."""
 
-    execution: RealTrial | VirtualTrial  # runs the test function, and keeps what the report needs
+    execution: TrialRun  # runs the test function, and keeps what the report needs
 
     def __init__(self, item: pytest.Item, node: NodeId, settings: Settings) -> None:
         self.item = item
@@ -92,6 +94,7 @@ class ItemRunner(ABC):
             message=message_of(error) if error is not None else "",
             causes=self.likely_causes(error) if failed else (),
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
+            broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
             unchecked=tuple(map(shown, rules.monitor.unchecked)) if rules else (),
             **(vars(figures) if figures else {}),
             elapsed=round(report.duration, 3),
@@ -129,22 +132,25 @@ class ItemRunner(ABC):
     def rules(self, *, failed: bool) -> RuleCheck | None:
         """The check of the paper's rules, or None if the trial was not checked.
 
-        With --paper, the rules are checked during the trial. Otherwise they are checked afterwards, from the journal.
-        That takes time, so it is done only for failures and for tests with a single trial.
+        With --paper-rules warn or fail, the rules are checked during the trial. Otherwise they are checked afterwards,
+        from the journal. That takes time, so it is done only for failures and for tests with a single trial.
         """
         run = self.execution
-        if run.rules is None and run.journal is not None and (failed or self.settings.trials == 1):
+        checks_passes = self.settings.trials == 1 and self.settings.paper_rules != "off"
+        if run.rules is None and run.journal is not None and (failed or checks_passes):
             run.rules = RuleCheck.afterwards(run.journal, self.node.test, virtual=self.settings.sim)
         return run.rules
 
     def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
         """Return likely causes of the failure; `error` is what the test raised. Most need the journal."""
         if isinstance(error, TooBusy):
-            return (self.execution.overload,)
+            return (self.execution.findings.overload,)
         rules = self.rules(failed=True)
         causes = causes_of(self.execution, self.caught_warnings, rules.broken if rules else [], error)
-        loop = self.execution.busy_loop if error is not None else None  # after a pass it is a warning
-        return tuple(filter(None, (self.which_half, loop and shown(loop.message), self.execution.overload, *causes)))
+        loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
+        return tuple(
+            filter(None, (self.which_half, loop and shown(loop.message), self.execution.findings.overload, *causes))
+        )
 
     def warn(self, warning: str) -> None:
         """Show a warning about a trial that has passed, and keep it for the record."""
@@ -174,27 +180,26 @@ class LabTestRunner(ItemRunner):
         pytest_internals.hide_frames(item, is_library)
         self.execution = self._make_execution(run_settings, self.print_line)
 
-    def _make_execution(self, s: Settings, out: Callable[[str], None]) -> RealTrial | VirtualTrial:
+    def _make_execution(self, s: Settings, out: Callable[[str], None]) -> TrialRun:
         what = s.solution, self.item.path, self.node.test, s.seeds.of(self.node.trial), out
         service = None
         if needs_service(self.node.test, [self.item.path]):
             service = s.service or find_service("kvraft", self.item.config.rootpath)
+        how: dict[str, Any] = {
+            "service": service,
+            "paper": s.paper_rules in ("warn", "fail"),
+            "paper_only_warns": s.paper_rules == "warn",
+            "rules_first": self.item.get_closest_marker("hunt") is not None,
+        }
         if not s.sim and not s.isolate:
-            return RealTrial(*what, paper=s.paper, service=service)
-        kind = VirtualTrial
-        if s.isolate:
-            from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
+            return RealTrial(*what, **how)
+        keep_journal = s.trials == 1 or s.sim_check or s.columns
+        how |= {"schedule": s.schedule, "race_share": s.race_share, "keep_journal": keep_journal}
+        if not s.isolate:
+            return VirtualTrial(*what, **how, sim_check=s.sim_check)
+        from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial  # not on Windows
 
-            kind = IsolatedTrial if s.sim else RealTimeIsolatedTrial
-        return kind(
-            *what,
-            paper=s.paper,
-            service=service,
-            schedule=s.schedule,
-            race_share=s.race_share,
-            keep_journal=s.trials == 1 or s.sim_check or s.columns,
-            rules_first=self.item.get_closest_marker("hunt") is not None,
-        )
+        return (IsolatedTrial if s.sim else RealTimeIsolatedTrial)(*what, **how)
 
     @contextmanager
     def active(self) -> Iterator[None]:
@@ -209,14 +214,8 @@ class LabTestRunner(ItemRunner):
             yield
             if self.execution.trial:
                 self.settings.leaked += self.execution.trial.leaked
-            self.execution.trial = self.execution.calls = self.execution.rules = self.execution.journal = None
+            self.execution.trial = self.execution.rules = self.execution.journal = None
             self.caught_warnings = ()
-
-    def make_config_for_fixture(self, *args: Any, **kwargs: Any) -> Config:
-        """Create servers for another fixture. Fixtures run before the test, and a simulated world only during it."""
-        if not isinstance(self.execution, RealTrial):
-            raise RuntimeError("a fixture can call make_config on real threads only: remove --sim or --isolate")
-        return self.execution.make_config(*args, **kwargs)
 
     def run(self) -> None:
         try:
@@ -236,7 +235,7 @@ class LabTestRunner(ItemRunner):
     def _run_and_check(self) -> None:
         """Run the test. If it passes, print which of the paper's rules were broken."""
         try:
-            self._run_test(self.execution)
+            self.execution.run(self._lab_test())
         except Exception as e:
             if not _is_debugger_exit(e):
                 self._examine_failure(e)
@@ -250,28 +249,22 @@ class LabTestRunner(ItemRunner):
                 self.warn(f"the paper forbids this: {broken.message}")
         for warning in rules.warnings if rules else ():
             self.warn(warning)
-        if self.execution.busy_loop:
-            self.warn(shown(self.execution.busy_loop.message))
+        if self.execution.findings.busy_loop:
+            self.warn(shown(self.execution.findings.busy_loop.message))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
             for cause in self.likely_causes():
                 self.print_line(f"    likely cause: {cause}")
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
 
-    def _run_test(self, execution: RealTrial | VirtualTrial) -> None:
-        test = self.item.obj
+    def _lab_test(self) -> LabTest:
         fixtures = pytest_internals.fixture_arguments(self.item)
-        if isinstance(execution, VirtualTrial):
-            execution.fixtures = {name: value for name, value in fixtures.items() if name != FIXTURE}
-            if self.item.cls is not None:
-                execution.instance = self.item.cls.__qualname__, vars(self.item.instance)
-            execution.run_and_check(repeatable=self.settings.sim_check and execution is self.execution)
-            return
-        execution.run(
-            lambda make_config: test(**(fixtures | {FIXTURE: make_config} if FIXTURE in fixtures else fixtures))
+        others = {name: value for name, value in fixtures.items() if name != FIXTURE}
+        return LabTest(
+            lambda make_config: self.item.obj(**others, **({FIXTURE: make_config} if FIXTURE in fixtures else {})),
+            others,
+            (self.item.cls.__qualname__, vars(self.item.instance)) if self.item.cls is not None else None,
         )
-        if execution.rules:
-            execution.rules.check()
 
     def _examine_failure(self, error: Exception) -> None:
         """Run the test again where that explains a failure. Only the first failures of each kind are worth the time."""
@@ -296,7 +289,7 @@ class LabTestRunner(ItemRunner):
             execution = self._make_execution(replace(s, seeds=Seeds(first)), lambda line: None)
             try:
                 with no_output():
-                    self._run_test(execution)
+                    execution.run(self._lab_test())
             except Exception:
                 return execution.seed
         return None
@@ -304,24 +297,13 @@ class LabTestRunner(ItemRunner):
     def _limit_journals(self, error: Exception, number: int) -> None:
         """Keep a journal only for the first failures of each kind; `number` counts those of this kind.
 
-        Trials in virtual time run without a journal. The first failures are repeated to record one.
+        Trials in virtual time run without a journal. The first failures are repeated to record one, unless that would
+        take seconds or minutes.
         """
         if number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
             self.execution.journal = None
-        elif (
-            self.settings.sim
-            and self.execution.journal is None
-            and isinstance(self.execution, VirtualTrial)
-            and self.execution.trial
-            and cause_of(error) not in COSTLY  # the repetition would take seconds or minutes, too
-        ):
-            difference = self.execution.repeat_with_journal(error)
-            if difference:
-                self.execution.journal_error = (
-                    f"The trial was repeated to record its journal, but it ended differently: {difference}.\n"
-                    "A seed repeats a trial exactly, unless the solution has another source of randomness. "
-                    "--sim-check finds it; if it finds none, please report this."
-                )
+        elif self.execution.journal is None and self.execution.trial and cause_of(error) not in COSTLY:
+            self.execution.record_journal(self._lab_test(), error)
 
 
 def _is_debugger_exit(error: Exception) -> bool:

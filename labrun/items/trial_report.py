@@ -22,8 +22,7 @@ from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
-from labrun.trials.trial_run import TrialRun
-from labrun.trials.virtual_time import RaceFound
+from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Journal
@@ -54,7 +53,7 @@ class TrialReport:
         self._error = error
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
-        self._races = run.races
+        self._races = run.findings.races
         self._service = run.service
         self._rules = run.rules
         self._journal_error = run.journal_error  # why the journal or its file is missing

@@ -1,7 +1,7 @@
 """Decide whether a busy machine may have made a trial in real time fail. Then the failure gets the cause `load`.
 
     with blamed_on_busy_machine(run):    # turns such a failure into TooBusy
-        ...                              # runs the test, and sets run.standstills
+        ...                              # runs the test, and sets run.findings.standstills
 
 Both must hold: the machine did not let the trial run shortly before the failure, and nothing shows that the solution
 would fail on a quiet machine, too, or that it keeps the machine busy itself.
@@ -46,7 +46,7 @@ class TooBusy(LabFailure):
 
 @contextmanager
 def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
-    """Raise TooBusy in place of a failure that the machine may have caused, and set `run.overload`."""
+    """Raise TooBusy in place of a failure that the machine may have caused, and set `run.findings.overload`."""
     try:
         yield
     except (AssertionError, pytest.fail.Exception) as e:  # a LabFailure, a world's copy of it, or pytest-timeout's
@@ -56,21 +56,23 @@ def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
 
 
 def _judge_overload(run: TrialRun, error: BaseException) -> bool:
-    """Return whether the machine may have caused the failure. Say in `run.overload` why the trial stood still."""
+    """Return whether the machine may have caused the failure. The finding `overload` says why it stood still."""
     journal, cause = run.journal, cause_of(error)
-    if journal is None or not run.standstills or cause not in MIN_LOST:
+    if journal is None or not run.findings.standstills or cause not in MIN_LOST:
         return False
     events = journal.events
     seconds = next((e for e in events if isinstance(e, Failed)), events[-1]).time if events else 0.0
     recent = min(RECENT, seconds)
     failed_at = journal.origin + seconds
-    lost = sum(max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.standstills)
+    lost = sum(
+        max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.findings.standstills
+    )
     if lost < MIN_LOST[cause]:
         return False
-    run.overload = _describe_flood(events)
-    if run.overload or _is_wrong_on_any_machine(run, error, events):
+    run.findings.overload = _describe_flood(events)
+    if run.findings.overload or _is_wrong_on_any_machine(run, error, events):
         return False
-    run.overload = (
+    run.findings.overload = (
         f"the machine did not let the test run for {lost:.1f} of its last {recent:.1f} s, so this result says nothing "
         f"about the solution: {LOAD_REMEDY}"
     )
@@ -78,7 +80,7 @@ def _judge_overload(run: TrialRun, error: BaseException) -> bool:
 
 
 def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequence[Event]) -> bool:
-    if run.busy_loop or run.self_deadlocks or kind_of(error) in WRONG_RESULTS:
+    if run.findings.busy_loop or run.findings.self_deadlocks or kind_of(error) in WRONG_RESULTS:
         return True
     if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
         return True  # no server even tried to become the leader

@@ -42,9 +42,10 @@ def causes_of(
         evidence = Evidence(
             journal,
             Source(run.solution.likely_files()[:MAX_FILES]),
-            call=run.calls.found if run.calls else None,
+            call=run.findings.locked_call,
             self_deadlocks=[
-                SelfDeadlock(thread, lock, line_of(at), line_of(held)) for thread, lock, at, held in run.self_deadlocks
+                SelfDeadlock(thread, lock, line_of(at), line_of(held))
+                for thread, lock, at, held in run.findings.self_deadlocks
             ],
             complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
             broken=broken,
@@ -53,8 +54,8 @@ def causes_of(
             holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
             threads=run.trial.threads if run.trial else (),
             service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
-            has_busy_loop=run.busy_loop is not None,
-            standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.standstills],
+            has_busy_loop=run.findings.busy_loop is not None,
+            standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
         )
         return tuple(map(shown, likely(evidence)))
     except Exception as e:

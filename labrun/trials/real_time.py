@@ -11,14 +11,13 @@ import importlib
 import random
 import threading
 import time
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from labrun.solution import load
 from labrun.trials.busy_machine import blamed_on_busy_machine
-from labrun.trials.trial_run import TrialRun
+from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
 from labrun.watchers.integrity import Snapshot, check_unchanged
@@ -42,9 +41,12 @@ class RealTrial(TrialRun):
     def __post_init__(self) -> None:
         self._watchdog = Watchdog(self.file)
         self._sampler: BusyLoopSampler | None = None
+        self._calls = LockedCalls()
 
-    def run(self, test: Callable[[Callable[..., Config]], object]) -> None:
-        """Call the test function with a `make_config`. Raises what the function raises, or TooBusy."""
+    def execute(self, test: LabTest) -> None:
+        """Call the test's function with a `make_config`. Raises what the function raises, or TooBusy."""
+        assert test.function is not None
+        function = test.function
         harness = Snapshot(map(importlib.import_module, self.harness))
         self._context.callback(random.setstate, random.getstate())  # other code keeps its random numbers
         random.seed(f"{self.streams}:student")
@@ -52,26 +54,29 @@ class RealTrial(TrialRun):
             blamed_on_busy_machine(self),
             own_logging(),
             self._context,
-            noted_standstills() as self.standstills,
+            noted_standstills() as self.findings.standstills,
         ):
             try:
-                self._watchdog.run(lambda: test(self.make_config))
+                self._watchdog.run(lambda: function(self.make_config))
                 check_unchanged(harness)
             finally:
                 harness.restore()
-                self.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
-                self.busy_loop = self._sampler.found if self._sampler else None
-                if self.busy_loop:
-                    self.standstills = ()  # the solution itself has kept the machine busy
+                self.findings.locked_call = self._calls.found
+                self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
+                self.findings.busy_loop = self._sampler.found if self._sampler else None
+                if self.findings.busy_loop:
+                    self.findings.standstills = ()  # the solution itself has kept the machine busy
 
     def _is_solution_file(self, path: str) -> bool:
         return Path(path) != self.file and any(s.owns(path) for s in (self.solution, self.service) if s)
 
+    def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
+        return self.make_config(*args, **kwargs)
+
     def make_config(self, *args: Any, **kwargs: Any) -> Config:
         """Load the solution, and create its servers."""
         journal = Journal(time.monotonic, RING)
-        self.calls = LockedCalls()
-        journal.calls = self.calls.examine
+        journal.calls = self._calls.examine
         self.rules = RuleCheck.live(journal, self.test, virtual=False) if self.paper else None
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)

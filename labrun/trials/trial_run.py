@@ -1,8 +1,14 @@
-"""The fields that all ways to run a trial have in common: real threads, virtual time and isolated servers."""
+"""The interface of all ways to run a trial: real threads, virtual time and isolated servers.
+
+trial = RealTrial(solution, file, "TestReElection2A", seed, print)
+trial.run(test)                      # raises if the trial fails
+trial.findings, trial.journal        # for the report
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from types import ModuleType
@@ -11,15 +17,44 @@ from typing import Any
 from labrun import HARNESS, SERVICE_HARNESS
 from labrun.solution.locate import Solution
 from labrun.watchers.busy_loops import BusyLoop
-from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.rule_check import RuleCheck
 from labsim.race.report import Race
 from labwatch import Journal
-from raft.config import Observer, Trial
+from labwatch.source.lines import CallSite
+from raft.config import Config, Observer, Trial
+
+__tracebackhide__ = True
+
+
+class RaceFound(Exception):
+    """The solution has data races. The lab's own checks may have passed."""
+
+    cause = "race"
+
+
+@dataclass(frozen=True)
+class LabTest:
+    """How to call a test. Real threads call `function`; a simulated world loads the test's file again."""
+
+    function: Callable[[Callable[..., Config]], object] | None = None  # takes make_config
+    fixtures: Mapping[str, Any] = field(default_factory=dict)  # the test's arguments besides make_config
+    instance: tuple[str, Mapping[str, Any]] | None = None  # if the test is a method: the object's class and attributes
+
+
+@dataclass
+class Findings:
+    """What the watchers of a trial have found, whether or not the test has passed."""
+
+    races: Sequence[Race] = ()
+    self_deadlocks: Sequence[Any] = ()  # of raft._harness.threads or labsim.errors
+    locked_call: CallSite | None = None  # only found while the journal is kept
+    busy_loop: BusyLoop | None = None
+    standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
+    overload: str = ""  # what kept the machine busy (labrun.trials.busy_machine)
 
 
 @dataclass(eq=False, repr=False)  # pytest shows `make_config`, a method, in the report of a failure
-class TrialRun:
+class TrialRun(ABC):
     """One run of the test function `test` in `file`, and what the report needs to know about it afterwards."""
 
     solution: Solution
@@ -29,18 +64,15 @@ class TrialRun:
     out: Callable[[str], None]  # receives the lab's lines
     _: KW_ONLY
     paper: bool = False  # whether to check the paper's rules during the trial
+    paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
+    rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
     service: Solution | None = None  # the key/value service, for a test of lab 3
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
     journal_error: str = field(default="", init=False)  # why the journal is missing
-    calls: LockedCalls | None = field(default=None, init=False)  # exists together with the journal
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
-    races: Sequence[Race] = field(default=(), init=False)
-    self_deadlocks: Sequence[Any] = field(default=(), init=False)  # of raft._harness.threads or labsim.errors
-    busy_loop: BusyLoop | None = field(default=None, init=False)
-    standstills: Sequence[tuple[float, float]] = field(default=(), init=False)  # see labrun.watchers.standstills
-    overload: str = field(default="", init=False)  # what kept the machine busy (labrun.trials.busy_machine)
+    findings: Findings = field(default_factory=Findings, init=False)
 
     @property
     def streams(self) -> str:
@@ -51,6 +83,31 @@ class TrialRun:
     def harness(self) -> tuple[str, ...]:
         """The names of the modules that a solution must not change."""
         return HARNESS + SERVICE_HARNESS if self.service else HARNESS
+
+    def run(self, test: LabTest | None = None) -> None:
+        """Run the test. Raises what the test raises, and then RaceFound or PaperBroken."""
+        rules_fail = self.paper and not self.paper_only_warns
+        try:
+            self.execute(test or LabTest())
+        except Exception:
+            if self.rules and rules_fail and self.rules_first:
+                self.rules.check()
+            raise
+        if self.findings.races:
+            raise RaceFound(f"data race on {self.findings.races[0].summary}")
+        if self.rules and rules_fail:
+            self.rules.check()
+
+    @abstractmethod
+    def execute(self, test: LabTest) -> None:
+        """Run the test, and collect the findings without judging them. Raises what the test raises."""
+
+    def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
+        """Create servers for a fixture. Fixtures run before the test, and a simulated world only during it."""
+        raise RuntimeError("a fixture can call make_config on real threads only: remove --sim or --isolate")
+
+    def record_journal(self, test: LabTest, failure: Exception) -> None:  # noqa: B027 - only some trials can repeat
+        """Repeat a trial that has ended with `failure` and without a journal, if the seed gives the same run."""
 
     def _make_trial(
         self,

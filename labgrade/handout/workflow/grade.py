@@ -46,23 +46,12 @@ def run(policy: dict[str, Any]) -> list[Record]:
     with tempfile.TemporaryDirectory() as report:
         command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", policy["parts"], "--isolate"]
         command += [f"--{policy['mode']}"] if policy["mode"] != "real" else []
-        command += ["--paper"] if policy["paper"] != "off" else []
-        # With --trials=1, pytest would check the paper's rules even if the policy does not want it
-        command += [f"--trials={policy['trials']}"] if policy["trials"] > 1 else ["--trials=2", "-k", "trial0"]
+        command += [f"--paper-rules={policy['paper']}", f"--trials={policy['trials']}"]
         command += [f"--seed={policy['seed']}", f"--report={report}"]
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
         subprocess.run(command, stdout=sys.stderr)
         file = Path(report, RECORDS)
-        records = [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
-    return [forgive(record) if policy["paper"] == "warn" else record for record in records]
-
-
-def forgive(record: Record) -> Record:
-    """If a trial failed only because it broke rules of the Raft paper, let it pass with a warning."""
-    if record.cause != "paper":
-        return record
-    broken = [f"the paper forbids this: {rule}" for rule in record.broken]
-    return record.changed(outcome="passed", warnings=(*record.warnings, *broken))
+        return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 
 
 if __name__ == "__main__":

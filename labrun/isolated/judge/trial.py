@@ -9,7 +9,6 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
-from types import SimpleNamespace
 from typing import Any
 
 from labrun import HOME, LAB
@@ -25,7 +24,8 @@ from labrun.isolated.protocol.turns import Begin
 from labrun.trials.busy_machine import TooBusy as TooBusy
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.trial_run import LabTest
+from labrun.trials.world_trial import WorldTrial
 from labrun.watchers.refused_calls import replaced
 from labsim import Endless, World
 from labsim.race.report import group_by_line
@@ -57,15 +57,14 @@ def close() -> None:
         _launchers.popitem()[1].close()
 
 
-class IsolatedTrial(VirtualTrial):
-    """A VirtualTrial with a process for each server."""
+class IsolatedTrial(WorldTrial):
+    """A trial with a process for each server, in virtual time."""
 
     judge: Judge | None = None  # while its servers run
-    virtual = True
     _observer: Journal | None = None
     _unelected: LabFailure | None = None
 
-    def run(self, trace: bool = False) -> None:
+    def execute(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises."""
         try:
             with self.world() as world:
@@ -73,7 +72,7 @@ class IsolatedTrial(VirtualTrial):
                 def make_config(*args: Any, **kwargs: Any) -> Config:  # pytest shows its name
                     return self.make_config(world, *args, **kwargs)
 
-                world.run(self._test(world), make_config)
+                world.run(self._load_test(world, test), make_config)
         except Endless as e:
             raise LabFailure("test took longer than 120 seconds", str(e), kind="no progress") from None
         if self._unelected is not None:
@@ -85,7 +84,7 @@ class IsolatedTrial(VirtualTrial):
         wakeups = WAKEUPS if self.virtual else NO_LATENCY
         fresh = [*LAB, self.file.parent]
         world = World(self.streams, fresh=fresh, keep=self.harness, moved=MOVED, limit=TIME_LIMIT, wakeups=wakeups)
-        self._observer = self._start_journal(world, virtual=self.virtual)
+        self._observer = self._start_journal(world)
         with replaced(sys, "path", [str(HOME), *sys.path]), self._processes(), world:
             if self.virtual:
                 observe_encoding(world)
@@ -127,11 +126,10 @@ class IsolatedTrial(VirtualTrial):
 
     def _keep_findings(self, judge: Judge) -> None:
         self._unelected = judge.election.failure
-        self.races = group_by_line(judge.reports.races)
-        self.busy_loop = judge.reports.busy_loop
-        self.self_deadlocks = judge.reports.self_deadlocks
-        if judge.reports.locked_call is not None:
-            self.calls = SimpleNamespace(found=judge.reports.locked_call)  # type: ignore[assignment]
+        self.findings.races = group_by_line(judge.reports.races)
+        self.findings.busy_loop = judge.reports.busy_loop
+        self.findings.self_deadlocks = judge.reports.self_deadlocks
+        self.findings.locked_call = judge.reports.locked_call
 
 
 class RealTimeIsolatedTrial(IsolatedTrial):
@@ -139,13 +137,13 @@ class RealTimeIsolatedTrial(IsolatedTrial):
 
     virtual = False
 
-    def run(self, trace: bool = False) -> None:
+    def execute(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises, and TooBusy if it failed and the machine may be the reason."""
         self.keep_journal = True
         with blamed_on_busy_machine(self):
-            super().run()
+            super().execute(test)
 
     def _clock(self, scheduler: Scheduler) -> Clock:
         clock = RealClock(scheduler, _launcher(virtual=False))
-        self.standstills = clock.standstills
+        self.findings.standstills = clock.standstills
         return clock

@@ -12,6 +12,7 @@ from conftest import Lab
 from labrpc import Request
 from labrun.record import Record, cause_of
 from labrun.trials.busy_machine import blamed_on_busy_machine
+from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import repeat_lines, trials_table
 from labrun.watchers import standstills
@@ -27,8 +28,8 @@ def failed_trial(*periods: tuple[float, float], rpcs: int = 200, gap: float = 0.
     """A trial that failed after 20 s, in which server 0 sent an RPC each `gap` s, and accepted some commands."""
     now = 0.0
     solution: Any = None
-    run = TrialRun(solution, Path("test_x.py"), "TestX2A", 1, print)
-    run.standstills = periods
+    run = RealTrial(solution, Path("test_x.py"), "TestX2A", 1, print)
+    run.findings.standstills = periods
     run.journal = journal = Journal(lambda: now)
     journal.began_trial(2)
     for server in range(2):
@@ -60,8 +61,8 @@ def cause_after(run: TrialRun, error: Exception = NO_LEADER) -> str:
         ([(19.0, 19.3)], HANG, "deadlock"),
         ([(12.0, 19.0)], HANG, "load"),
         ([(12.0, 19.0)], LabFailure("thread 'ticker' died: KeyError", cause="died"), "died"),
-        ([(12.0, 19.0)], LabFailure("term 2 has 2 (>1) leaders"), "lab"),
-        ([(12.0, 19.0)], LabFailure("apply error: server 1 apply out of order 3"), "lab"),
+        ([(12.0, 19.0)], LabFailure("term 2 has 2 (>1) leaders", kind="wrong result"), "lab"),
+        ([(12.0, 19.0)], LabFailure("apply error: server 1 apply out of order 3", kind="wrong result"), "lab"),
     ],
     ids=["quiet", "brief", "once", "often", "long before and in clean-up", "hang", "slow hang", "died", "two", "order"],
 )
@@ -73,7 +74,7 @@ def test_only_a_failure_that_standstills_explain_is_excused(
 
 def test_busy_loop_is_not_excused() -> None:
     run = failed_trial((12.0, 19.0))
-    run.busy_loop = BusyLoop("raft.py", 10, "ticker")
+    run.findings.busy_loop = BusyLoop("raft.py", 10, "ticker")
     assert cause_after(run) == "lab"
 
 
@@ -93,7 +94,7 @@ def test_broken_rule_is_not_excused() -> None:
 def test_flood_is_named_unless_commands_explain_it() -> None:
     run = failed_trial((12.0, 19.0), gap=0.01)
     assert cause_after(run) == "lab"
-    assert run.overload.startswith("server 0 sent server 1 199 RPCs within 30 ms")
+    assert run.findings.overload.startswith("server 0 sent server 1 199 RPCs within 30 ms")
     assert cause_after(failed_trial((12.0, 19.0), gap=0.01, commands=50)) == "load"
 
 

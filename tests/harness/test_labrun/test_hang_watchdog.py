@@ -16,6 +16,7 @@ import pytest
 
 from labrun.solution import locate
 from labrun.trials.real_time import RealTrial
+from labrun.trials.trial_run import LabTest
 from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
 
@@ -159,7 +160,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     def run(test_name: str) -> None:
         trial = RealTrial(locate.find(str(raft), tmp_path), tests_file, "TestHang2A", 1, lambda line: None)
         test: Callable[[Callable[..., Config]], object] = runpy.run_path(str(tests_file))[test_name]
-        trial.run(test)
+        trial.run(LabTest(test))
 
     return run
 

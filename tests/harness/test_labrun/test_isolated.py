@@ -940,8 +940,8 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
     monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.standstills.append((0.0, math.inf)))
     with pytest.raises(AssertionError, match=r"^\(0, False\)"):
         trial.run()
-    assert trial.busy_loop is not None
-    assert (trial.busy_loop.file, trial.busy_loop.function) == ("raft.py", "GetState")
+    assert trial.findings.busy_loop is not None
+    assert (trial.findings.busy_loop.file, trial.findings.busy_loop.function) == ("raft.py", "GetState")
 
 
 def test_texts_of_a_message_are_made_printable() -> None:

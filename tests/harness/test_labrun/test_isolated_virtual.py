@@ -24,6 +24,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from raft.config import LabFailure
 
@@ -97,7 +98,7 @@ def run(tmp_path: Path) -> Run:
         found = locate.find("raft.py", tmp_path)
         trial = kind(found, tmp_path / "test_x.py", "TestX", 1, lines.append, **how)
         trial.lines = lines  # type: ignore[attr-defined]
-        trial.run()
+        trial.execute(LabTest())
         return trial
 
     return run

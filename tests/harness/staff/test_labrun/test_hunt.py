@@ -372,7 +372,7 @@ def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
 
 def test_scenario_frees_its_rules_and_its_world() -> None:
     trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("cut", pause=200))), 1)
-    trial.run_and_check(repeatable=False)
+    trial.run()
     assert trial.rules is not None
     monitor = weakref.ref(trial.rules.monitor)
     del trial

@@ -56,5 +56,5 @@ def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     trial = IsolatedTrial(found, *test, seed, out=lambda line: None)
     with pytest.raises(AssertionError, match="has not returned"):
         trial.run()
-    places = {(waits[2], holds[2]) for _, _, waits, holds in trial.self_deadlocks}
+    places = {(waits[2], holds[2]) for _, _, waits, holds in trial.findings.self_deadlocks}
     assert places == {("Raft.GetState", "Raft.ticker")}

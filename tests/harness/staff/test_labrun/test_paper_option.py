@@ -57,3 +57,23 @@ def test_missing_message_field_is_reported_as_not_checked(lab: Lab, how: str) ->
     result = lab.run("-m", "2B", "-k", "BasicAgree", how, "--paper", "--raft", "raft.py")
     result.assert_outcomes(passed=1)
     result.stdout.re_match_lines([r"  paper: not checked: no field like LeaderCommit in AppendEntriesArgs"])
+
+
+@pytest.mark.parametrize("trials", [1, 2])
+@pytest.mark.parametrize(
+    ("rules", "outcome", "warns"), [("off", "passed", False), ("warn", "passed", True), ("fail", "failed", False)]
+)
+def test_paper_rules_have_three_settings(lab: Lab, rules: str, outcome: str, warns: bool, trials: int) -> None:
+    raft = BROKEN / "forgets_vote.py"
+    how = ("--sim", "--seed", "2", "--trials", trials, "--paper-rules", rules, "--report", "out")
+    lab.run("-m", "2A", "-k", "Many", "--raft", raft, *how)
+    first = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"][0]
+    assert first["outcome"] == outcome
+    assert any("the paper forbids this" in warning for warning in first["warnings"]) == warns
+    assert ("two votes" in first["broken_rules"]) == (rules != "off")
+    assert ("--paper" in first["repeat"].split()) == (rules == "fail")
+
+
+@pytest.mark.parametrize("other", ["--paper", "--hunt=1x"])
+def test_paper_rules_must_not_contradict_another_option(lab: Lab, other: str) -> None:
+    assert lab.run("-m", "2A", "--paper-rules", "warn", other).ret == pytest.ExitCode.USAGE_ERROR

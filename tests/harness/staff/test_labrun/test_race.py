@@ -10,6 +10,7 @@ from conftest import REPOSITORY, VARIANT, Lab
 from labrun.command_line.options import RACE_SHARE
 from labrun.solution import locate
 from labrun.trials.simulated_world import Watched, server_of
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.race.report import Place, Race, RacingAccess
 
@@ -22,11 +23,11 @@ def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[
     file = REPOSITORY / f"tests/test_{part}.py"
     trial = VirtualTrial(locate.find(str(what), Path()), file, test, seed, lambda line: None, race_share=RACE_SHARE)
     try:
-        trial.run()
+        trial.execute(LabTest())
     except Exception:
         if must_pass:
             raise
-    return trial.races
+    return trial.findings.races
 
 
 def ungrouped(races: list[Race]) -> list[Race]:

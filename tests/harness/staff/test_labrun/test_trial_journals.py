@@ -17,6 +17,7 @@ from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
 from labrun.record import from_line, without_numbers
 from labrun.solution import locate
 from labrun.trials.real_time import RealTrial
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.version import digest_of
 from labrun.watchers.rule_check import RuleCheck
@@ -53,7 +54,7 @@ def elects(make_config: Callable[..., Config]) -> None:
 def test_journal_is_always_kept_on_real_threads() -> None:
     running = RealTrial(of(RAFT), REPOSITORY / "tests/test_2a.py", "TestElects2A", 1, lambda line: None)
     assert running.journal is None
-    running.run(elects)
+    running.run(LabTest(elects))
     assert running.journal is not None
     assert not running.journal.dropped
     kinds = {KINDS[type(event)] for event in running.journal.events}
@@ -85,7 +86,7 @@ def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, kind
         "def TestX(make_config):\n    with make_config(3) as cfg: cfg.checkOneLeader()\n"
     )
     running = kind(of(RAFT), tmp_path / "test_x.py", "TestX", 1, lambda line: None, keep_journal=True)
-    running.run()
+    running.execute(LabTest())
     assert running.journal is not None
     assert {"sent", "saved", "said", "end"} <= {KINDS[type(event)] for event in running.journal.events}
     journal = weakref.ref(running.journal)
@@ -106,7 +107,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
         return journal
 
     monkeypatch.setattr("labrun.trials.virtual_time.Journal", make)
-    virtual(RAFT, "TestInitialElection2A", **how).run()
+    virtual(RAFT, "TestInitialElection2A", **how).execute(LabTest())
     gc.collect()
     assert [journal() for journal in made] == [None]
 
@@ -115,16 +116,16 @@ def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.Mon
     made: list[Journal] = []
     monkeypatch.setattr("labrun.trials.virtual_time.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
     trial = virtual(RAFT, "TestInitialElection2A")
-    trial.run()
+    trial.execute(LabTest())
     assert (trial.journal, made) == (None, [])
     trial = virtual(RAFT, "TestInitialElection2A", keep_journal=True)
-    trial.run()
+    trial.execute(LabTest())
     assert lines(trial.journal)
 
 
 def test_rules_can_be_checked_after_the_world_is_closed() -> None:
     trial = virtual(RAFT, "TestBasicAgree2B", keep_journal=True)
-    trial.run()
+    trial.execute(LabTest())
     assert trial.journal is not None
     watch = RuleCheck.afterwards(trial.journal, trial.test, virtual=True)
     assert watch is not None
@@ -136,11 +137,12 @@ def test_repetition_of_a_failure_gives_the_same_journal(paper: bool) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     first, kept = virtual(raft, paper=paper), virtual(raft, keep_journal=True)
     with pytest.raises(Exception, match="claims to be leader") as failed:
-        first.run()
+        first.execute(LabTest())
     with pytest.raises(Exception, match="claims to be leader"):
-        kept.run()
+        kept.execute(LabTest())
     assert first.journal is None
-    assert first.repeat_with_journal(failed.value) == ""
+    first.record_journal(LabTest(), failed.value)
+    assert not first.journal_error
     assert lines(first.journal) == lines(kept.journal)
 
 
@@ -153,8 +155,9 @@ def test_address_in_a_message_is_no_difference(tmp_path: Path, address: str) -> 
     )
     trial = virtual(raft)
     with pytest.raises(Exception, match="wrong: ") as failed:
-        trial.run()
-    assert trial.repeat_with_journal(failed.value) == ""
+        trial.execute(LabTest())
+    trial.record_journal(LabTest(), failed.value)
+    assert not trial.journal_error
 
 
 def test_failures_that_differ_in_addresses_are_of_one_kind() -> None:
@@ -172,8 +175,9 @@ def test_differing_repetition_gives_no_journal(tmp_path: Path) -> None:
     )
     trial = virtual(raft)
     with pytest.raises(Exception, match="time 1") as failed:
-        trial.run()
-    difference = trial.repeat_with_journal(failed.value)
+        trial.execute(LabTest())
+    trial.record_journal(LabTest(), failed.value)
+    difference = trial.journal_error
     assert difference.startswith("the first run ended with died: ValueError: time 1, after ")
     assert ", the second with died: ValueError: time 2, after " in difference
     assert trial.journal is None
@@ -300,10 +304,11 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     )
     trial = virtual(raft)
     with pytest.raises(Exception, match="expected one leader") as failed:
-        trial.run()
+        trial.execute(LabTest())
     before = len(stops)
     assert before > 0
-    assert trial.repeat_with_journal(failed.value) == ""
+    trial.record_journal(LabTest(), failed.value)
+    assert not trial.journal_error
     assert len(stops) == before
 
 

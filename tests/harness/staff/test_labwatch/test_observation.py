@@ -23,6 +23,7 @@ from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
 from labrun.isolated.judge import trial as isolated
 from labrun.solution import locate as solution
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.scheduler import core as scheduler
 from raft._harness.command_summary import summarize
@@ -161,9 +162,9 @@ def test_observers_do_not_change_a_trial(
         pytest.skip("isolated servers need fork")
     monkeypatch.setattr(scheduler, "BUSY_EVENTS", 1000)
     monkeypatch.setattr("labwatch.journal.BATCH", 10)  # so that the rules run during the trial
-    make_trial(tmp_path, habit, way).run()
+    make_trial(tmp_path, habit, way).execute(LabTest())
     alone = capsys.readouterr().out
-    make_trial(tmp_path, habit, way, keep_journal=True, paper=True).run(trace=True)
+    make_trial(tmp_path, habit, way, keep_journal=True, paper=True).simulate(LabTest(), trace=True)
     assert alone.count("step") > 6
     assert capsys.readouterr().out == alone
 

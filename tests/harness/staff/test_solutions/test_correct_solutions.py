@@ -58,10 +58,10 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial
     share = RACE_SHARE if test in WITH_RACES else None
     trial = kind(locate.find(str(raft), Path()), FILES[test], test, 1, lines.append, paper=True, race_share=share)
-    trial.run_and_check(repeatable=False)  # raises for a failure, a race or a broken rule
+    trial.run()  # raises for a failure, a race or a broken rule
 
     assert lines[-1].startswith("  ... Passed --")
-    assert trial.busy_loop is None
+    assert trial.findings.busy_loop is None
     assert trial.rules is not None
     assert trial.rules.warnings == []
     has_logs = not test.endswith("2A")

@@ -20,7 +20,8 @@ from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.trial import IsolatedTrial
 from labrun.solution import load, locate
 from labrun.solution.service import find_service
-from labrun.trials.virtual_time import RaceFound, VirtualTrial
+from labrun.trials.trial_run import RaceFound
+from labrun.trials.virtual_time import VirtualTrial
 
 SERVICES = GALLERY.with_name("broken_services")
 STYLES = GALLERY.with_name("styles")
@@ -44,7 +45,7 @@ def run(
     lines: list[str] = []
     file = TESTS / f"test_{test[-2:].lower()}.py"
     found = find_service(service, HOME)
-    kind(locate.find(raft, HOME), file, test, seed, lines.append, service=found).run_and_check(repeatable=False)
+    kind(locate.find(raft, HOME), file, test, seed, lines.append, service=found).run()
     return lines
 
 

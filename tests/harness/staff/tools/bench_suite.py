@@ -59,7 +59,7 @@ for line in sys.stdin:
         file = home / f"tests/test_{part.lower()}.py"
         gc.disable()  # as the plugin does: a world is collected after its trial
         trial = kind(found, file, test, seed, lambda line: None, race_share=share, paper=paper)
-        trial.run_and_check(repeatable=False)
+        trial.run()
         gc.enable()
     print(used() - began, flush=True)
 """

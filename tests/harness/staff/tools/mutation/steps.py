@@ -26,7 +26,9 @@ from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
 from labrun.trials.evidence import causes_of
-from labrun.trials.virtual_time import VirtualTrial, no_output, paused_garbage_collector
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector
+from labrun.trials.world_trial import no_output
 
 from .changes import add_probes
 from .subject import Copy, Mutant, Subject, test_file
@@ -145,17 +147,17 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
     with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
-            trial.run_and_check(repeatable=False)
+            trial.run()
         except Exception as e:
             cause = cause_of(e)
             step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
             if cause not in COSTLY:
-                trial.repeat_with_journal(e)
+                trial.record_journal(LabTest(), e)
             return Finding(step, test, message_of(e), _causes(trial, caught, e), is_failure=True)
     warned = [
         *trial.rules.warnings,
         *trial.rules.monitor.hints,
-        *([trial.busy_loop.message] if trial.busy_loop else []),
+        *([trial.findings.busy_loop.message] if trial.findings.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
     ]
@@ -185,14 +187,14 @@ def _describe(target: Target, outcome: Outcome) -> Finding:
     trial = target.trial(outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True)
     try:
         with no_output():
-            trial.run_and_check(repeatable=False)
+            trial.run()
     except Exception as e:
         return Finding("hunt", target.test, outcome.message, _causes(trial, [], e), is_failure=True)
     return Finding("hunt", target.test, outcome.message or next(iter(outcome.warnings.values())))
 
 
 def _causes(trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> tuple[str, ...]:
-    loop = [trial.busy_loop.message] if trial.busy_loop else []
+    loop = [trial.findings.busy_loop.message] if trial.findings.busy_loop else []
     return *loop, *causes_of(trial, caught, trial.rules.broken, error)
 
 

@@ -1,0 +1,98 @@
+"""The base of the trials whose test and harness run in a simulated world: in virtual time, or with isolated servers."""
+
+from __future__ import annotations
+
+import functools
+import os
+import re
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from dataclasses import KW_ONLY, dataclass, replace
+from operator import attrgetter
+from typing import Any, ClassVar
+
+from labrun.record import cause_of, message_of
+from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.watchers.refused_calls import replaced
+from labrun.watchers.rule_check import RuleCheck
+from labsim import World
+from labsim.scheduler.core import Schedule
+from labwatch import RING, Journal
+from raft.config import Config
+
+__tracebackhide__ = True
+
+
+@dataclass(eq=False)
+class WorldTrial(TrialRun):
+    """A trial in a simulated world."""
+
+    virtual: ClassVar[bool] = True  # whether the world's clock is virtual, or follows real time
+
+    _: KW_ONLY
+    schedule: Schedule = "random"
+    race_share: float | None = None  # the value of --race-share, or None without the race detector
+    keep_journal: bool = False
+
+    def _start_journal(self, world: World) -> Journal | None:
+        """Create the journal, if it is kept or if the paper's rules need it."""
+        if not (self.keep_journal or self.paper):
+            return None
+        journal = Journal(world.now, RING if self.keep_journal else 0)
+        self.journal = journal if self.keep_journal else None
+        self.rules = RuleCheck.live(journal, self.test, virtual=self.virtual) if self.paper else None
+        return journal
+
+    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
+        """Load the test function into the world."""
+        owner: Any = world.load(self.file.stem, self.file)
+        if test.instance is not None:
+            class_name, attributes = test.instance
+            owner = attrgetter(class_name)(owner)()
+            vars(owner).update(attributes)
+        return functools.partial(getattr(owner, self.test), **test.fixtures)
+
+    def record_journal(self, test: LabTest, failure: Exception) -> None:
+        """Repeat the trial without output. Keep its journal if it ends in the same way, or else set `journal_error`."""
+        if not self.virtual:
+            return
+        again = replace(self, out=lambda line: None, keep_journal=True)
+        ended: Exception | None = None
+        try:
+            with no_output():
+                again.run(test)
+        except Exception as e:
+            ended = e
+        first, second = self._ending(failure), again._ending(ended)
+        if first == second:
+            self.findings.locked_call = again.findings.locked_call
+            self.journal, self.rules = again.journal, again.rules  # both, as the rules refer to events by their numbers
+        else:
+            self.journal_error = (
+                "The trial was repeated to record its journal, but it ended differently: the first run ended with "
+                f"{first}, the second with {second}.\n"
+                "A seed repeats a trial exactly, unless the solution has another source of randomness. "
+                "--sim-check finds it; if it finds none, please report this."
+            )
+
+    def _ending(self, failure: Exception | None) -> str:
+        """Describe how a run ended. Equal runs have equal descriptions, without the addresses of objects."""
+        message = re.sub(r"0x[0-9a-f]+|\b[0-9a-f]{5,}\b", "...", message_of(failure)) if failure else ""
+        figures = f", after {self.trial.figures}" if self.trial else ""
+        return f"{cause_of(failure)}: {message}{figures}" if failure else f"a pass{figures}"
+
+
+@contextmanager
+def no_output() -> Iterator[None]:
+    """Discard the output and warnings of a trial that only examines a solution, and ignore its breakpoints."""
+    with (
+        replaced(sys, "breakpointhook", lambda *args, **kwargs: None),
+        open(os.devnull, "w", errors="replace") as nothing,
+        redirect_stdout(nothing),
+        redirect_stderr(nothing),
+        warnings.catch_warnings(),
+    ):
+        warnings.simplefilter("ignore")
+        yield
