@@ -48,7 +48,7 @@ POLICY = "keys of the policy file, with examples (docs/grading.md lists the defa
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
 ROSTER = "the class list: Moodle's grading worksheet, Canvas's gradebook, or a table with names and IDs (kept in --out)"
 GROUPS = "a table with the students' groups, such as Canvas exports for a group set (kept in --out)"
-CLUSTER = "run on Dask workers: a scheduler's address or file (docs/course.md)"
+CLUSTER = "run on Dask workers: a scheduler's address or file (docs/platforms.md)"
 HUNTS = 10  # for each bug of the gallery
 
 

@@ -38,7 +38,7 @@ from collections.abc import Collection
 from typing import Any, Self
 
 from raft._harness.check_events import Check
-from raft._harness.cluster import Cluster
+from raft._harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, Cluster
 from raft._harness.differences import describe_command, describe_commands, short_repr
 from raft._harness.failures import LabFailure
 from raft._harness.leaks import LeakWarning
@@ -49,8 +49,8 @@ from raft._harness.trial import BaseTrial, Figures
 from raft.api import ApplyMsg, Raft
 
 __all__ = [
-    "TIME_LIMIT", "ApplyMsg", "Config", "Figures", "LabFailure", "LeakWarning", "Observer", "RaftElectionTimeout",
-    "SnapShotInterval", "Trial", "check_methods",
+    "KILL_PATIENCE", "LEAK_LIMIT", "LEAK_PATIENCE", "TIME_LIMIT", "ApplyMsg", "Config", "Figures", "LabFailure",
+    "LeakWarning", "Observer", "RaftElectionTimeout", "SnapShotInterval", "Trial", "check_methods",
 ]  # fmt: skip
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here

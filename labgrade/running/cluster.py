@@ -1,4 +1,4 @@
-"""Grade on more than one machine with Dask's `distributed`, the extra `cluster`. docs/course.md shows how to start it.
+"""Grade on more than one machine with Dask's `distributed`, the extra `cluster`; see docs/platforms.md.
 
 Everyone who can connect to the scheduler can run programs on all workers.
 

@@ -22,7 +22,7 @@ from labgrade.commands.gallery import bugs
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
-from raft.config import KILL_PATIENCE
+from raft._harness.cluster import KILL_PATIENCE
 from raft.raft import LogEntry
 from support.fork_server import run_module
 
@@ -129,7 +129,7 @@ def test_documented_policy_is_valid_and_complete(tmp_path: Path) -> None:
 
 
 def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
-    (example,) = blocks("course.md", "python")
+    (example,) = blocks("handouts.md", "python")
     pytester.makepyfile(test_mine=example)
     command = [sys.executable, "-m", "pytest", "-m", "2B", "--sim", "--raft", f"{REPOSITORY}/raft/raft.py"]
     result = pytester.run(*command, "--strict-markers", "test_mine.py", timeout=60)
