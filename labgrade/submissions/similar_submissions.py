@@ -11,13 +11,13 @@ import functools
 import hashlib
 from collections.abc import Iterable, Mapping
 
-from labrun import HOME
+from labrun.lab_files import REFERENCE_RAFT
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
 REFERENCE = "the lab's reference solution"
 CLASSES_OF_LAB = {
     *("Checks", "Delays", "LabFailure", "LeakWarning", "LocksAtLine", "RaftWithoutKill"),
-    *("Services", "SnapshotRaft", "Stacks", "Unread"),
+    *("Services", "SnapshotRaft", "Stacks", "Trial", "Unread"),
 }
 """One class of each of the lab's longer files, in any release, that may lie beside a student's Raft."""
 
@@ -46,7 +46,7 @@ def _is_docstring(node: ast.AST) -> bool:
 
 @functools.cache
 def _outline_of_reference() -> str:
-    return outline(ast.parse((HOME / "raft/raft.py").read_bytes()))
+    return outline(ast.parse(REFERENCE_RAFT.read_bytes()))
 
 
 def alike(outlines: Mapping[str, Iterable[str]]) -> list[list[str]]:

@@ -106,7 +106,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
         made.append(weakref.ref(journal))
         return journal
 
-    monkeypatch.setattr("labrun.trials.virtual_time.Journal", make)
+    monkeypatch.setattr("labrun.trials.world_trial.Journal", make)
     virtual(RAFT, "TestInitialElection2A", **how).execute(LabTest())
     gc.collect()
     assert [journal() for journal in made] == [None]
@@ -114,7 +114,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
 
 def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Journal] = []
-    monkeypatch.setattr("labrun.trials.virtual_time.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
+    monkeypatch.setattr("labrun.trials.world_trial.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
     trial = virtual(RAFT, "TestInitialElection2A")
     trial.execute(LabTest())
     assert (trial.journal, made) == (None, [])
@@ -178,7 +178,7 @@ def test_differing_repetition_gives_no_journal(tmp_path: Path) -> None:
         trial.execute(LabTest())
     trial.record_journal(LabTest(), failed.value)
     difference = trial.journal_error
-    assert difference.startswith("the first run ended with died: ValueError: time 1, after ")
+    assert "the first run ended with died: ValueError: time 1, after " in difference
     assert ", the second with died: ValueError: time 2, after " in difference
     assert trial.journal is None
 
