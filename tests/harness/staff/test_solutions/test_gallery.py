@@ -13,7 +13,7 @@ from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.base.errors import GradingError
 from labgrade.commands import gallery
-from labgrade.commands.gallery import Bug, _contradiction, bugs
+from labgrade.commands.gallery import FOLDERS, Bug, _contradiction, bugs
 from labrun.record import Record
 from staff.support.paths import SOLUTIONS
 from staff.tools.check_causes import Raft, diagnose, read, verdict
@@ -181,3 +181,9 @@ def test_unexpectedly_caught_bug_is_reported(failed: int, trials: int, test: str
     contradiction = _contradiction(bug, {"TestBackup2B": records})
     assert contradiction.startswith(f"WRONG: 'Caught by: nothing', but {test}" if test else "") is True
     assert bool(contradiction) == bool(test)
+
+
+def test_own_rafts_of_a_course_find_the_plain_raft_in_the_released_folder() -> None:
+    folder = REPOSITORY / "tests/harness/staff/broken"
+    assert folder in FOLDERS
+    assert (folder / "_plain.py").read_text() == (SOLUTIONS / "broken/_plain.py").read_text()

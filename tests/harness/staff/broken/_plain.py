@@ -1,0 +1,1 @@
+../solutions/broken/_plain.py
