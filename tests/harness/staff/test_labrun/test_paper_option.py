@@ -27,7 +27,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: tuple[str, .
     result.stdout.fnmatch_lines(
         ["*likely causes*", "the paper forbids this: server * voted for *", "pytest -m 2A *--paper --seed 2"]
     )
-    result.stdout.no_fnmatch_line("*the paper's rules*")  # the section would only repeat the likely cause
+    result.stdout.no_fnmatch_line("broken: * voted for *")  # the section on the rules does not repeat the cause
 
 
 @pytest.mark.parametrize("how", [["--trials", "2", "-n", "2"], ["--isolate"]], ids=["threads", "isolated"])
