@@ -42,9 +42,9 @@ def find_mutant(solution: str, place: str, kind: str) -> Mutant:
     return mutant
 
 
-def run_test(solution: str, mutant: Mutant, test: str) -> Finding:
+def run_test(solution: str, mutant: Mutant, test: str, seed: int = 1) -> Finding:
     baseline = steps.Baseline(test, cpu=1.0, lines={(mutant.file, mutant.change.line)})
-    return steps.run_tests(subject(solution), mutant, [baseline], seed=1)
+    return steps.run_tests(subject(solution), mutant, [baseline], seed=seed)
 
 
 # --- changes ---
@@ -213,7 +213,8 @@ EXPLAINED = [
 @pytest.mark.parametrize(("solution", "place", "kind", "test", "words"), EXPLAINED)
 def test_cause_points_to_the_changed_function(solution: str, place: str, kind: str, test: str, words: str) -> None:
     mutant = find_mutant(solution, place, kind)
-    causes = run_test(solution, mutant, test).causes
+    found = (run_test(solution, mutant, test, seed).causes for seed in range(1, 13))
+    causes = next(filter(None, found), ())  # some changes fail only with some schedules
     assert any(words in cause for cause in causes), causes
     assert explanations.aim(causes, mutant) == "changed function", causes
 
