@@ -30,10 +30,11 @@ class Raft:
     def __init__(self, me, applyCh):
         self.me, self.applyCh = me, applyCh
         self.mu = threading.Lock()
-        self.over = threading.Event()
+        self.held, self.over = threading.Event(), threading.Event()
         RAFTS.append(self)
     def hold(self):
         with self.mu:
+            self.held.set()
             self.over.wait()
     def GetState(self):
         with self.mu:
@@ -41,7 +42,7 @@ class Raft:
     def Start(self, command):
         if command == "hold":
             threading.Thread(target=self.hold).start()
-            time.sleep(0.05)
+            self.held.wait()
         elif command == "apply":
             for index in range(1, 10):
                 self.applyCh.put(ApplyMsg(True, index, index))
@@ -64,7 +65,7 @@ def Make(peers, me, persister, applyCh):
 
 LAB_TESTS = """
 import _thread, signal, threading
-from labrun import hang_watchdog
+from labrun.watchers import hang_watchdog
 
 def hangs(make_config):
     with make_config(1) as cfg:
