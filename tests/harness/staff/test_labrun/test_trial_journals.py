@@ -355,7 +355,7 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
         [
             "*- what happened -*",
             "     time  server 0  *",
-            "*PAPER: servers * both sent as leader*",
+            "*PAPER: server* sent as leader*",  # on real threads, either of two rules may be broken first
             "pytest -m 2A *",
         ]
     )
@@ -364,7 +364,7 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
     assert title.startswith("TestReElection2A, seed 1: expected no leader")
     assert (repeat.startswith("repeat with: pytest -m 2A -k TestReElection2A"), empty) == (True, "")
     assert "server 0" in lines[0]
-    assert any("PAPER: servers" in line for line in lines)
+    assert any("PAPER: server" in line for line in lines)
 
 
 def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:

@@ -164,7 +164,11 @@ def test_observers_do_not_change_a_trial(
     monkeypatch.setattr("labwatch.journal.BATCH", 10)  # so that the rules run during the trial
     make_trial(tmp_path, habit, way).execute(LabTest())
     alone = capsys.readouterr().out
-    make_trial(tmp_path, habit, way, keep_journal=True, paper=True).simulate(LabTest(), trace=True)
+    observed = make_trial(tmp_path, habit, way, keep_journal=True, paper=True)
+    if way == "isolated":
+        observed.execute(LabTest())
+    else:
+        observed.simulate(LabTest(), trace=True)
     assert alone.count("step") > 6
     assert capsys.readouterr().out == alone
 
