@@ -63,7 +63,7 @@ from labgob.annotations import (  # noqa: F401 - earlier releases offer all of t
 )
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
-from labgob.packing import ZERO_TYPES, encoder, pack_alone, registered, struct_packer
+from labgob.packing import ZERO_TYPES, encoder, pack_alone, register, registered, struct_packer
 from labgob.unpacking import (
     UNDECODABLE,
     convert,
@@ -178,7 +178,7 @@ def RegisterName(name: str, T: type) -> None:
     # The harness loads the solution again for each test. So a class with the same module and name is the same class.
     if known and (known.__module__, known.__qualname__) != (T.__module__, T.__qualname__):
         raise LabgobError(f"labgob: registering duplicate types for {name!r}: {known!r} and {T!r}")
-    registered[name] = T
+    register(name, T)
 
 
 # --- one value at a time -------------------------------------------------------------------------------------------

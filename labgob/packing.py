@@ -21,6 +21,7 @@ from msgspec.msgpack import Ext
 
 from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, without_names, without_none
 from labgob.errors import LabgobWarning, warn
+from labgob.long_lists import BlockCache
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -34,8 +35,19 @@ Field: typing.TypeAlias = "tuple[str, type | None, Callable[[Any], Any] | None]"
 
 registered: dict[str, type] = {}
 """The dataclasses that a field typed `Any` may hold, by the names under which they travel."""
+_registered_names: dict[type, str] = {}  # the first name of each registered class
 
 encoder = msgspec.msgpack.Encoder()
+block_cache = BlockCache()
+
+
+def register(name: str, cls: type) -> None:
+    """Add a dataclass to `registered`. That changes how its instances are encoded."""
+    global _registered_names
+    if registered.get(name) is not cls:
+        registered[name] = cls
+        _registered_names = {known: first for first, known in reversed(list(registered.items()))}
+        block_cache.clear()
 
 
 class StructPacker:
@@ -147,8 +159,7 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
         if not any(packers):
             return None
         if len(packers) == 1:
-            pack = packers[0] or same
-            return lambda value: [pack(v) for v in value] if isinstance(value, _ARRAYS) else value
+            return _array_packer(packers[0] or same)
         return lambda value: (
             [(p or same)(v) for p, v in zip(packers, value, strict=True)]
             if isinstance(value, (tuple, list)) and len(value) == len(packers)
@@ -158,6 +169,20 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
         pack_item = packer((typing.get_args(hint) or (Any, Any))[1]) or same
         return lambda value: {k: pack_item(v) for k, v in value.items()} if isinstance(value, dict) else value
     return None
+
+
+def _array_packer(pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    """Return the function that packs a list, tuple or set, given the packer of its elements."""
+
+    def pack_each(values: Any) -> list[Any]:
+        return [pack(v) for v in values]
+
+    def pack_array(value: Any) -> Any:
+        if type(value) is list:
+            return block_cache.pack(pack_each, value)
+        return pack_each(value) if isinstance(value, _ARRAYS) else value
+
+    return pack_array
 
 
 def _pack_foreign(T: Any, value: Any) -> Any:
@@ -223,10 +248,7 @@ def pack_alone(value: Any) -> Any:
     if _is_unregistered_dataclass(kind):
         return struct_packer(kind).pack(value)
     if kind is list:
-        kinds = set(map(type, value))
-        is_log = len(kinds) == 1 and _is_unregistered_dataclass(kind := kinds.pop())  # a Raft saves it again and again
-        pack = struct_packer(kind).pack if is_log else pack_alone
-        return [pack(v) for v in value]
+        return block_cache.pack(_pack_each_alone, value)
     if kind is dict and all(map(_is_plain, value)):
         return {k: pack_alone(v) for k, v in value.items()}
     try:
@@ -235,21 +257,30 @@ def pack_alone(value: Any) -> Any:
         return pack_value(value)
 
 
+def _pack_each_alone(values: list[Any]) -> list[Any]:
+    kinds = set(map(type, values))
+    is_log = len(kinds) == 1 and _is_unregistered_dataclass(kind := kinds.pop())
+    pack = struct_packer(kind).pack if is_log else pack_alone
+    return [pack(v) for v in values]
+
+
 def _is_unregistered_dataclass(kind: type) -> bool:
-    return hasattr(kind, "__dataclass_fields__") and kind not in registered.values()
+    return hasattr(kind, "__dataclass_fields__") and kind not in _registered_names
 
 
 def _pack_any(value: Any) -> Any:
     """Pack a value of a field typed `Any`: its type travels with it. Raises TypeError for an unregistered dataclass."""
-    kind = type(value)
+    kind: Any = type(value)
     if kind is int:
         if value.bit_length() < 64 or -(1 << 63) <= value < 1 << 64:  # the first test is quicker
             return value
         return Ext(BIG_INT, value.to_bytes(value.bit_length() // 8 + 1, "big", signed=True))
     if kind in _PLAIN:
         return value
+    if kind in _registered_names:
+        return Ext(STRUCT, encoder.encode((_registered_names[kind], struct_packer(kind).pack(value))))
     if kind is list:
-        return [_pack_any(v) for v in value]
+        return _pack_list_of_any(value)
     if kind is dict:
         if all(map(_is_plain, value)):
             return {k: _pack_any(v) for k, v in value.items()}
@@ -258,12 +289,12 @@ def _pack_any(value: Any) -> Any:
         return _ext(TUPLE, [_pack_any(v) for v in value])
     if kind is set:
         return _ext(SET, [_pack_any(v) for v in value])
-    if dataclasses.is_dataclass(kind):
-        for name, known in registered.items():
-            if known is kind:
-                return _ext(STRUCT, [name, struct_packer(kind).pack(value)])
+    if hasattr(kind, "__dataclass_fields__"):
         raise TypeError(f"a dataclass in a field typed Any must be registered: labgob.Register({kind.__name__})")
     raise TypeError(f"objects of type {kind.__name__} are not supported")
+
+
+_pack_list_of_any = _array_packer(_pack_any)
 
 
 def _is_plain(value: Any) -> bool:

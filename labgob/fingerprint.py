@@ -1,0 +1,114 @@
+"""Tell quickly and exactly whether log entries, or the commands inside them, were changed in place.
+
+An object counts as unchanged only if each field still holds the very same object. Equality would not do, because
+`1 == True == 1.0`. Dataclasses, tuples, enums and plain values are supported; lists, dicts, sets and other classes are
+not.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import functools
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from labgob.annotations import is_named_tuple
+
+__tracebackhide__ = True  # a failure points at the line that called, not in here
+
+MAX_DEPTH = 8  # of objects inside each other; it also ends cycles
+_IMMUTABLE = frozenset({type(None), bool, int, float, str, bytes})
+
+Row = tuple[Any, ...]
+"""A dataclass instance, followed by the values of its fields."""
+
+_ROW_CHECK = """
+def are_current(rows):
+    for instance, {values} in rows:
+        if type(instance) is not cls or {changed}:
+            return False
+    return True
+"""
+
+
+class RowFormat:
+    """How to record the instances of a dataclass, and to tell later whether they have changed.
+
+    Saving a long log spends its time in `are_current`. It is generated for the class, as `dataclasses` generates
+    `__init__`, because an inner loop over the fields takes nearly twice as long.
+    """
+
+    def __init__(self, cls: type, names: list[str]) -> None:
+        self._names = names
+        self._has_dict = cls.__dictoffset__ != 0  # not with slots
+        if self._has_dict:
+            changes = [f"len(held := instance.__dict__) != {len(names)}"]
+            changes += [f"held[{name!r}] is not v{i}" for i, name in enumerate(names)]
+        else:
+            changes = [f"instance.{name} is not v{i}" for i, name in enumerate(names)]
+        values = ", ".join(f"v{i}" for i in range(len(names)))
+        scope: dict[str, Any] = {"cls": cls}
+        exec(_ROW_CHECK.format(values=values, changed=" or ".join(changes)), scope)
+        self.are_current: Callable[[list[Row]], bool] = scope["are_current"]
+
+    def values_of(self, instance: Any) -> list[Any] | None:
+        """Return the values of the fields, or None if the instance's `__dict__` holds more or less than the fields."""
+        if not self._has_dict:
+            return [getattr(instance, name) for name in self._names]
+        held = instance.__dict__
+        return [held[name] for name in self._names] if len(held) == len(self._names) else None
+
+
+@functools.lru_cache(maxsize=256)
+def _row_format(cls: Any) -> RowFormat | None:
+    """Return the format for a dataclass. Return None for other classes, and if not all fields are sent."""
+    names = [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
+    return RowFormat(cls, names) if names and not any(name.startswith("_") for name in names) else None
+
+
+class Fingerprint:
+    """The state of some values and of all objects inside them."""
+
+    def __init__(self) -> None:
+        self._rows: dict[RowFormat, list[Row]] = {}
+        self._visited: list[Any] = []  # the objects that `is_current` will read
+
+    def count_instances(self) -> int:
+        return sum(map(len, self._rows.values()))
+
+    def add(self, values: Iterable[Any], depth: int = MAX_DEPTH) -> bool:
+        """Record the state of the values. Return False if one of them could change unnoticed."""
+        for value in values:
+            if type(value) not in _IMMUTABLE:
+                parts = self._record(value) if depth else None
+                if parts is None or not self.add(parts, depth - 1):
+                    return False
+        return True
+
+    def _record(self, value: Any) -> Iterable[Any] | None:
+        """Record one object and return the objects that it holds, or None if it is not supported."""
+        cls: Any = type(value)
+        if row_format := _row_format(cls):
+            parts = row_format.values_of(value)
+            if parts is not None:
+                row = (value, *parts)
+                self._rows.setdefault(row_format, []).append(row)
+                self._visited += (row, getattr(value, "__dict__", None), *row)
+            return parts
+        if cls is tuple or is_named_tuple(cls):
+            return tuple(value)
+        return (value.value,) if isinstance(value, enum.Enum) else None
+
+    def is_current(self) -> bool:
+        """Return whether each recorded field still holds the same object."""
+        # A log is scattered over the heap, and the loops below would wait for one object after another. Copying touches
+        # all of them in a tight loop, so the processor fetches many at once. That saves a quarter of the time.
+        self._visited.copy()
+        try:
+            for row_format, rows in self._rows.items():
+                if not row_format.are_current(rows):
+                    return False
+        except (KeyError, AttributeError):  # a field was deleted
+            return False
+        return True
