@@ -1,7 +1,8 @@
-"""Measure the lab in virtual time, with the shipped Raft. Run it on an otherwise idle machine.
+"""Measure the lab in virtual time. Run it on an otherwise idle machine.
 
-    python tests/harness/staff/tools/bench_suite.py                   # this checkout
+    python tests/harness/staff/tools/bench_suite.py                   # this checkout, with the reference Raft
     python tests/harness/staff/tools/bench_suite.py --beside FOLDER   # compare it with another checkout
+    python tests/harness/staff/tools/bench_suite.py --tables          # the tables of docs/performance.md
 
 All figures are processor time, medians over several seeds. With a second checkout, the two take turns with each seed, so
 that other work on the machine affects both alike. The last column is the median of the ratios.
@@ -27,6 +28,12 @@ from pathlib import Path
 from typing import Any
 
 HOME = Path(__file__).parents[4]
+TOOLS = Path(__file__).parent
+PLAIN = TOOLS.parent / "solutions/plain/unchanged.py"
+
+MODES: dict[str, dict[str, bool]] = {"--sim": {}, "--race": {"race": True}, "--sim --isolate": {"isolate": True}}
+TABLE_ROWS = {"--sim": "2A 2B 2C 2D 3A 3B", "--race": "2A 2B", "--sim --isolate": "2A 2B"}
+SNAPSHOT_PARTS = ("2D", "3B")  # the plain Raft has no snapshots
 
 WORKER = """
 import gc, json, os, sys, time
@@ -35,9 +42,10 @@ home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
 from labrun import HOME, solution
 from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.solution.service import find_service
 from labrun.trials.virtual_time import VirtualTrial
 assert home.resolve() == HOME.resolve(), HOME
-found = solution.find(str(home / "raft/raft.py"), Path())
+found = solution.find(sys.argv[2], Path())
 
 
 def used():
@@ -51,14 +59,14 @@ def used():
 
 
 for line in sys.stdin:
-    part, tests, seed, isolate, race, paper = json.loads(line)
+    file, tests, seed, isolate, race, paper = json.loads(line)
+    service = find_service("kvraft", home) if Path(file).name.startswith("test_3") else None
     share = 0.0 if race else None
     kind = IsolatedTrial if isolate else VirtualTrial
     began = used()
     for test in tests:
-        file = home / f"tests/test_{part.lower()}.py"
         gc.disable()  # as the plugin does: a world is collected after its trial
-        trial = kind(found, file, test, seed, lambda line: None, race_share=share, paper=paper)
+        trial = kind(found, Path(file), test, seed, lambda line: None, race_share=share, paper=paper, service=service)
         trial.run()
         gc.enable()
     print(used() - began, flush=True)
@@ -66,23 +74,27 @@ for line in sys.stdin:
 
 
 class Tree:
-    """A checkout, with a process that runs trials in it."""
+    """A checkout, with a process that runs trials of a Raft in it. The default is the checkout's reference Raft."""
 
-    def __init__(self, home: Path) -> None:
+    def __init__(self, home: Path, raft: Path | None = None) -> None:
         self.home = home
+        self.raft = raft or home / "raft/raft.py"
 
     @functools.cached_property
     def _worker(self) -> subprocess.Popen[str]:
-        command = [sys.executable, "-c", WORKER, str(self.home)]
+        command = [sys.executable, "-c", WORKER, str(self.home), str(self.raft)]
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=self.home)
 
+    def file(self, part: str) -> Path:
+        return self.home / f"tests/test_{part.lower()}.py"
+
     def tests(self, part: str) -> list[str]:
-        source = ast.parse((self.home / f"tests/test_{part.lower()}.py").read_text())
+        source = ast.parse(self.file(part).read_text())
         return [f.name for f in source.body if isinstance(f, ast.FunctionDef) and f.name.startswith("Test")]
 
     def trial(
         self,
-        part: str,
+        file: Path,
         tests: Sequence[str],
         seed: int,
         isolate: bool = False,
@@ -92,11 +104,18 @@ class Tree:
         """Run one trial of each test, and return the processor time in s."""
         assert self._worker.stdin is not None
         assert self._worker.stdout is not None
-        print(json.dumps([part, tests, seed, isolate, race, paper]), file=self._worker.stdin, flush=True)
+        print(json.dumps([str(file), tests, seed, isolate, race, paper]), file=self._worker.stdin, flush=True)
         return float(self._worker.stdout.readline())
 
     def part(self, part: str, **how: bool) -> Callable[[int], float]:
-        return lambda seed: self.trial(part, self.tests(part), seed, **how)
+        return lambda seed: self.trial(self.file(part), self.tests(part), seed, **how)
+
+    def test(self, file: Path, test: str) -> Callable[[int], float]:
+        return lambda seed: self.trial(file, [test], seed)
+
+    def warm_up(self) -> None:
+        self.part("2A", race=True)(0)  # compiles and instruments the modules
+        self.part("2A", isolate=True)(0)  # starts the fork server
 
     def dearer(self, part: str, **watched: bool) -> Callable[[int], float]:
         """Measure how many times longer a part takes with --isolate, --race or --paper."""
@@ -139,21 +158,47 @@ def compare(
     print(f"{name:52}" + "".join(f"{median:9.3g}" for median in medians) + ratio, flush=True)
 
 
+def median_cell(measure: Callable[[int], float], seeds: int) -> str:
+    seconds = statistics.median(map(measure, range(1, seeds + 1)))
+    return f"{seconds:.2g} s" if seconds < 10 else f"{seconds:.0f} s"
+
+
+def print_tables(seeds: int) -> None:
+    """Print the tables of docs/performance.md: the parts with both Rafts, labgob, and trials with long logs."""
+    reference, plain = Tree(HOME), Tree(HOME, PLAIN)
+    for tree in (reference, plain):
+        tree.warm_up()
+    print("| part | option | reference Raft | plain Raft |\n| --- | --- | --- | --- |")
+    for mode, parts in TABLE_ROWS.items():
+        for part in parts.split():
+            of_reference = median_cell(reference.part(part, **MODES[mode]), seeds)
+            of_plain = "" if part in SNAPSHOT_PARTS else median_cell(plain.part(part, **MODES[mode]), seeds)
+            print(f"| {part} | `{mode}` | {of_reference} | {of_plain} |", flush=True)
+    print(flush=True)
+    subprocess.run([sys.executable, TOOLS / "bench_encoding.py"], check=True)
+    print("\n| entries | one trial |\n| --- | --- |")
+    for entries, test in (("2,000", "TestUsualLog2C"), ("20,000", "TestLongLog2C")):
+        print(f"| {entries} | {median_cell(plain.test(TOOLS / 'long_log_trials.py', test), seeds)} |", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--beside", type=Path, help="another checkout; its figures come first")
     parser.add_argument("--seeds", type=int, default=15, help="of the cheap figures; the others take a third (15)")
     parser.add_argument("--grading", action="store_true", help="only grade; also possible beside a released version")
+    parser.add_argument("--tables", action="store_true", help="only print the tables of docs/performance.md")
     options = parser.parse_args()
     homes = [options.beside.resolve()] if options.beside else []
     trees = [Tree(home) for home in (*homes, HOME)]
     few = max(1, options.seeds // 3)
+    if options.tables:
+        print_tables(few)
+        return
     if options.grading:
         compare("grade --sim --trials 50, a submission of 2A: s", 1, few, lambda tree: tree.grading(50), trees)
         return
     for tree in trees:
-        tree.part("2A", race=True)(0)  # compiles and instruments the modules
-        tree.part("2A", isolate=True)(0)  # starts the fork server
+        tree.warm_up()
     print(" " * 52 + "".join(f"{tree.home.name:>9.9}" for tree in trees))
     compare("2A, one seed: ms", 1e-3, options.seeds, lambda tree: tree.part("2A"), trees)
     compare("2A, one seed, --race: ms", 1e-3, few, lambda tree: tree.part("2A", race=True), trees)
@@ -166,7 +211,7 @@ def main() -> None:
             with_it = functools.partial(Tree.dearer, part=part, **{how: True})
             compare(f"{part}, with --{how}: times as long", 1, few, with_it, trees)
     churn = "TestReliableChurn2C"
-    compare(f"{churn}, one seed: s", 1, few, lambda tree: lambda seed: tree.trial("2C", [churn], seed), trees)
+    compare(f"{churn}, one seed: s", 1, few, lambda tree: tree.test(tree.file("2C"), churn), trees)
     compare(
         "pytest -m 2A --sim --trials 100 -n 2, a seed: ms", 1e-3, 1 + few // 5, lambda tree: tree.pytest(100), trees
     )

@@ -1,0 +1,1 @@
+../broken/_plain.py
