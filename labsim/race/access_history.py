@@ -35,15 +35,20 @@ class ThreadState(ThreadClock):
 class Access:
     """A read or a write, of one variable or of several at once."""
 
-    __slots__ = ("epoch", "is_write", "locks", "stack", "thread")
+    __slots__ = ("clock", "epoch", "is_write", "locks", "stack", "thread")
 
     def __init__(self, thread: ThreadState, stack: Stack, is_write: bool) -> None:
         self.epoch = thread.epoch
         self.epoch.is_used = True
+        self.clock = thread.clock
         self.thread = thread
         self.stack = stack
         self.locks = thread.locks
         self.is_write = is_write
+
+    def is_after(self, epoch: Epoch) -> bool:
+        """Whether the epoch happens before this access, or contains it."""
+        return self.clock.get(epoch.chain, 0) >= epoch.number or epoch is self.epoch
 
 
 class Variable:
@@ -58,7 +63,7 @@ class Variable:
     def __init__(self, find_object: Callable[[], object], name: str = "") -> None:
         self.find_object = find_object  # returns the object that holds the variable
         self.name = name  # of the attribute; "" for other variables
-        self.reads: list[Access] = []
+        self.reads: list[Access] = []  # never changed in place, as others share the list
         self.write: Access | None = None
         self.last_epoch: Epoch | None = None  # of the last access
 
@@ -71,7 +76,7 @@ class Variable:
     def record_read(self, read: Access) -> Sequence[Access]:
         """Record a read, and return the earlier accesses that race with it."""
         self.last_epoch = read.epoch
-        is_after, reads = read.thread.is_after, self.reads
+        is_after, reads = read.is_after, self.reads
         if len(reads) == 1 and is_after(reads[0].epoch):
             # The last write happens before both reads, or its race with the first read has been returned already.
             self.reads = [read]
@@ -81,7 +86,7 @@ class Variable:
 
     def record_write(self, write: Access) -> Sequence[Access]:
         """Record a write, and return the earlier accesses that race with it."""
-        is_after = write.thread.is_after
+        is_after = write.is_after
         accesses = self.reads if self.write is None else [self.write, *self.reads]
         self.reads = []
         self.write = write

@@ -36,6 +36,7 @@ class Recorder(Protocol):
     variables: SharedVariables
 
     def record(self, variables: Iterable[Variable], is_write: bool, frame: FrameType | None = None) -> None: ...
+    def read_everything(self, obj: object) -> None: ...
 
 
 class AccessHooks:
@@ -46,6 +47,7 @@ class AccessHooks:
 
     def __init__(self, detector: Recorder, scheduler: Scheduler, random: Random, share: float) -> None:
         self._record = detector.record
+        self._read_everything = detector.read_everything
         self._variables = detector.variables
         self._scheduler = scheduler
         self._random = random.random
@@ -190,7 +192,7 @@ class AccessHooks:
     def deep(self, obj: Any) -> Any:
         """Record that the object, and everything that it holds, is read."""
         self._scheduling_point()
-        self._record(self._variables.reachable_from(obj), False)
+        self._read_everything(obj)
         return obj
 
     def change(self, obj: Any) -> Any:

@@ -5,7 +5,8 @@ every variable with a race in this run, though not every pair of lines that race
 
 An access goes through these modules: `instrument` adds a call of a hook to the program's code; the hook, in
 `access_hooks`, finds the variable in `shared_variables`; the variable compares the access with earlier ones
-(`access_history`); and the detector reports the races that it finds (`race_report`).
+(`access_history`); and the detector reports the races that it finds (`report`). `deep_reads` finds the variables
+that encoding or copying an object reads.
 
 The detector does not see what `exec`, extension modules and modules outside of the program do with the program's
 objects, nor comparisons of whole containers.
@@ -27,6 +28,7 @@ from typing import Any
 from labsim.race.access_history import Access, Stack, ThreadState, Variable
 from labsim.race.access_hooks import AccessHooks
 from labsim.race.attributes import attribute, lock_of
+from labsim.race.deep_reads import DeepReads
 from labsim.race.instrument import MODULE, PREFIX
 from labsim.race.report import Place, Race, RacingAccess, short_path
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables
@@ -69,6 +71,7 @@ class Detector:
         self.watches = watch
         self._scheduler = scheduler
         self._describe = describe
+        self._deep_reads = DeepReads(self.variables)
         self._clocks = VectorClocks()
         self._random = Random(f"{seed}:accesses")
         self._hooks = AccessHooks(self, scheduler, self._random, share)
@@ -157,7 +160,7 @@ class Detector:
 
     def read_everything(self, obj: object) -> None:
         """Record that the current thread reads an object and everything that it holds, to encode it."""
-        self.record(self.variables.reachable_from(obj), False)
+        self.record(self._deep_reads.variables(obj, self._scheduler.current.actor), False)
 
     def write_attributes(self, obj: object) -> None:
         """Record that the current thread writes every attribute of an object, to fill it with decoded values."""

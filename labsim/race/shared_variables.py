@@ -11,12 +11,12 @@ from __future__ import annotations
 import sys
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
 from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
-from labsim.race.access_history import Variable
+from labsim.race.access_history import Access, Variable
 
 CONTAINERS = (list, dict, set, deque, bytearray)
 
@@ -37,6 +37,21 @@ class Variables:
         self.find_object = find_object
         self.whole = Variable(find_object)  # for other objects: the parts that have no variable of their own yet
         self.parts: dict[Any, Variable] = {}
+        self.block_history: Variable | None = None  # of a block of `labsim.race.deep_reads` that records the reads
+        self._known_reads: Sequence[Access] = ()  # in that history, which the variables have already
+
+    def follow(self, block_history: Variable) -> None:
+        """Let the reads that a block records from now on count as reads of all these variables."""
+        self.block_history, self._known_reads = block_history, block_history.reads
+
+    def catch_up(self) -> None:
+        """Copy the reads that the block has recorded since `follow`, and stop following it."""
+        if self.block_history is not None:
+            for read in self.block_history.reads:
+                if read not in self._known_reads:
+                    for variable in self.all():
+                        variable.record_read(read)
+            self.block_history = None
 
     def part(self, key: object) -> Iterable[Variable]:
         """The variables of an element or an attribute."""
@@ -142,13 +157,19 @@ class SharedVariables:
     def of(self, obj: object) -> Variables | None:
         """The variables of an object, or None if it has none that threads can share."""
         found = self._by_id.get(id(obj))
-        return found if found is not None else self._add(obj)
+        if found is None:
+            return self._add(obj)
+        if found.block_history is not None:
+            found.catch_up()
+        return found
 
     def attribute(self, obj: object, name: str, is_write: bool) -> Variable | None:
         """The variable behind an attribute, or None if there is none: for a method, a property or a missing name."""
         variables = self._by_id.get(id(obj)) or self._add(obj)
         if not isinstance(variables, Attributes):
             return None
+        if variables.block_history is not None:
+            variables.catch_up()
         return variables.parts.get(name) or variables.new_attribute(obj, name, is_write)
 
     def _add(self, obj: object) -> Variables | None:
@@ -201,29 +222,6 @@ class SharedVariables:
             attributes = {name: getattr(obj, name) for name in slots}
         return attributes
 
-    def reachable_from(self, obj: object) -> Iterator[Variable]:
-        """The variables of an object, of the objects that it holds, and so on.
-
-        It leaves out objects with a `__deepcopy__` of their own, which may take a lock before it reads them.
-        """
-        todo, seen = [obj], set()
-        while todo:
-            obj = todo.pop()
-            if isinstance(obj, _NEVER_COPIED) or id(obj) in seen or hasattr(type(obj), "__deepcopy__"):
-                continue
-            seen.add(id(obj))
-            variables = self.of(obj)
-            if variables is not None:
-                yield from variables.all()
-            if isinstance(obj, dict):
-                todo.extend(obj.values())
-            elif isinstance(obj, (tuple, *CONTAINERS)):
-                todo.extend(obj)
-            else:
-                todo.extend(self.attributes_of(obj).values())
-
-
-_NEVER_COPIED = (int, str, bytes, float, type(None), type)
 
 _FORGET_AT = 1000  # how many objects are kept before the unused ones are released
 
