@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import gc
+import importlib
 import itertools
 import os
 import socket
@@ -224,6 +225,14 @@ def _files(begin: Begin, solution: Solution) -> dict[str, Any]:
     }
 
 
+def _import_optional_modules(begin: Begin) -> None:
+    """Import what only some trials need, so that their server processes do not each import it."""
+    if begin.evidence:
+        importlib.import_module("labrun.watchers.locked_calls")
+    if begin.load.service:
+        importlib.import_module("labrun.isolated.server.service_process")
+
+
 class _Worlds:
     """The open world that the next server processes inherit."""
 
@@ -234,6 +243,7 @@ class _Worlds:
         """Open a world for a solution, and close the previous one."""
         gc.unfreeze()  # the last world
         self._context.close()
+        _import_optional_modules(begin)
         solution = begin.load.solution()
         self._world = World(
             begin.load.seed,
@@ -342,7 +352,7 @@ def _order_of_threads(detector: Any) -> Callable[[Any], None]:
 
 def _find_locked_call(me: int, send: Callable[[Any], None]) -> Callable[[Any], None]:
     """Return a function to call with each request of the solution. It reports the first one with a lock held."""
-    from labrun.watchers.locked_calls import LockedCalls  # here, because processes with fewer modules start faster
+    from labrun.watchers.locked_calls import LockedCalls  # see `_import_optional_modules`
 
     calls = LockedCalls()
     numbers = itertools.count(1)
