@@ -50,6 +50,11 @@ class Access:
         """Whether the epoch happens before this access, or contains it."""
         return self.clock.get(epoch.chain, 0) >= epoch.number or epoch is self.epoch
 
+    def concurrent_among(self, earlier: list[Access]) -> list[Access]:
+        """The earlier accesses that do not happen before this one. `is_after` is written out, for speed."""
+        known, own = self.clock.get, self.epoch
+        return [a for a in earlier if known(a.epoch.chain, 0) < a.epoch.number and a.epoch is not own]
+
 
 class Variable:
     """The last write of a variable, and the reads since.
@@ -76,19 +81,18 @@ class Variable:
     def record_read(self, read: Access) -> Sequence[Access]:
         """Record a read, and return the earlier accesses that race with it."""
         self.last_epoch = read.epoch
-        is_after, reads = read.is_after, self.reads
-        if len(reads) == 1 and is_after(reads[0].epoch):
+        reads = self.reads
+        if len(reads) == 1 and read.is_after(reads[0].epoch):
             # The last write happens before both reads, or its race with the first read has been returned already.
             self.reads = [read]
             return ()
-        self.reads = [*[other for other in reads if not is_after(other.epoch)][1 - MAX_READS :], read]
-        return () if self.write is None or is_after(self.write.epoch) else (self.write,)
+        self.reads = [*read.concurrent_among(reads)[1 - MAX_READS :], read] if reads else [read]
+        return () if self.write is None or read.is_after(self.write.epoch) else (self.write,)
 
     def record_write(self, write: Access) -> Sequence[Access]:
         """Record a write, and return the earlier accesses that race with it."""
-        is_after = write.is_after
         accesses = self.reads if self.write is None else [self.write, *self.reads]
         self.reads = []
         self.write = write
         self.last_epoch = write.epoch
-        return [other for other in accesses if not is_after(other.epoch)]
+        return write.concurrent_among(accesses)
