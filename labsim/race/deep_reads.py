@@ -16,7 +16,7 @@ from operator import is_
 from typing import Any
 
 from labsim.race.access_history import Variable
-from labsim.race.shared_variables import CONTAINERS, SharedVariables, Variables
+from labsim.race.shared_variables import CONTAINERS, BlockHistory, SharedVariables, Variables
 from labsim.race.vector_clocks import Epoch, ThreadClock
 
 BLOCK_LENGTH = 16  # elements
@@ -33,9 +33,10 @@ class Block:
         self.elements = elements
         self.is_used = True  # since unused blocks were last released
         self._members = members
-        self._holders = [*objects, *(part for obj in objects for part in gc.get_referents(obj) if type(part) is dict)]
+        # An object refers to its attributes directly or through its `__dict__`, depending on the version of Python.
+        self._holders = [*objects, *(part for part in gc.get_referents(*objects) if type(part) is dict)]
         self._references = gc.get_referents(elements, *self._holders)
-        self._history = Variable(lambda: None)  # of the reads of the whole block
+        self._history = BlockHistory()
         self._writes: dict[Variable, Epoch] = {}  # the last write of each variable in the block, if it has one
 
     def consists_of(self, elements: list[Any]) -> bool:
@@ -58,6 +59,8 @@ class Block:
             for member in self._members:
                 member.catch_up()
         yield history
+        if history.is_followed_by_all:
+            return
         for member in self._members:
             if member.block_history is not history:
                 member.catch_up()  # it may follow another block
@@ -66,6 +69,7 @@ class Block:
                     if variable.write is not None:
                         self._writes[variable] = variable.write.epoch
                 member.follow(history)
+        history.is_followed_by_all = True
 
 
 class DeepReads:
@@ -114,22 +118,19 @@ class DeepReads:
         while start + BLOCK_LENGTH <= len(items):
             elements = items[start : start + BLOCK_LENGTH]
             block = self._blocks.get(id(elements[0]))
-            if block is not None and block.elements[0] is elements[0] and not block.consists_of(elements):
+            if block is not None and block.elements[0] is elements[0]:
+                if block.consists_of(elements):
+                    yield block
+                    start += BLOCK_LENGTH
+                    continue
                 self._forget(block)
-                block = None
-            if block is None and self._are_free(elements):
+            if self._blocks.keys().isdisjoint(map(id, elements)):
                 yield from self._new_block(elements)
                 start += BLOCK_LENGTH
-            elif block is not None and block.elements[0] is elements[0]:
-                yield block
-                start += BLOCK_LENGTH
-            else:  # for instance at the beginning of a slice
+            else:  # a slice begins inside a block, or another block begins soon
                 yield elements[0]
                 start += 1
         yield from items[start:]
-
-    def _are_free(self, elements: list[Any]) -> bool:
-        return self._blocks.keys().isdisjoint(map(id, elements))
 
     def _new_block(self, elements: list[Any]) -> list[Any]:
         """Return a list with a new block; or the elements, if they hold nothing or too much."""

@@ -30,6 +30,16 @@ class Activation:
         self.function = function
 
 
+class BlockHistory(Variable):
+    """The reads of a block of `labsim.race.deep_reads`. They count for all objects that follow this history."""
+
+    __slots__ = ("is_followed_by_all",)
+
+    def __init__(self) -> None:
+        super().__init__(lambda: None)
+        self.is_followed_by_all = False  # of the block's objects
+
+
 class Variables:
     """The variables of a dict, a set or a deque: `whole` alone. Other objects also have variables for their parts."""
 
@@ -37,10 +47,10 @@ class Variables:
         self.find_object = find_object
         self.whole = Variable(find_object)  # for other objects: the parts that have no variable of their own yet
         self.parts: dict[Any, Variable] = {}
-        self.block_history: Variable | None = None  # of a block of `labsim.race.deep_reads` that records the reads
+        self.block_history: BlockHistory | None = None  # has reads that these variables lack
         self._known_reads: Sequence[Access] = ()  # in that history, which the variables have already
 
-    def follow(self, block_history: Variable) -> None:
+    def follow(self, block_history: BlockHistory) -> None:
         """Let the reads that a block records from now on count as reads of all these variables."""
         self.block_history, self._known_reads = block_history, block_history.reads
 
@@ -51,6 +61,7 @@ class Variables:
                 if read not in self._known_reads:
                     for variable in self.all():
                         variable.record_read(read)
+            self.block_history.is_followed_by_all = False
             self.block_history = None
 
     def part(self, key: object) -> Iterable[Variable]:
