@@ -76,7 +76,7 @@ class Config(Cluster):
     """A cluster of servers.
 
     Its methods have the lab's names, and each can raise LabFailure, as the module's docstring says. kvraft.config has a
-    subclass for the servers of lab 3. It inherits `sleep`, `seconds`, `fail`, `check`, `print` and `randstring`.
+    subclass for the servers of lab 3. Config inherits `sleep`, `seconds`, `fail`, `check`, `print` and `randstring`.
     """
 
     _long_delays = True  # whether a Call to an unreachable server can take seconds

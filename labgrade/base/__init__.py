@@ -1,1 +1,1 @@
-"""What all parts of the grader use: the policy, errors, wording and paths."""
+"""The base of all parts of the grader: the policy, errors, wording and paths."""

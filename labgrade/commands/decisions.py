@@ -21,7 +21,7 @@ from labgrade.submissions.submission import Submission
 
 
 def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
-    """The submission in `out` that a user calls `text` (labgrade.students.find). Raises GradingError."""
+    """The submission in `out` that a user calls `text` (labgrade.students.matching.find). Raises GradingError."""
     read_grading(out)
     known = read_submissions(out)
     counting = [s for s in known.values() if not s.removed]

@@ -23,7 +23,7 @@ from labgrade.submissions.submission import Submission, look
 
 
 class NamedInOptions(NamedTuple):
-    """The submissions that options name, as labgrade.students.find allows."""
+    """The submissions that options name, as labgrade.students.matching.find allows."""
 
     only: Sequence[str] = ()
     late: Sequence[str] = ()

@@ -72,7 +72,8 @@ class Student:
     def names_in_files(self) -> set[tuple[str, ...]]:
         """The names, beginning with each of their words. Canvas calls Ada Maria Bos Cruz "boscruzadamaria".
 
-        `labgrade.students.find` ignores them: a middle name would make the beginning of another student's ambiguous.
+        `labgrade.students.matching.find` ignores them: a middle name would make the beginning of another student's
+        ambiguous.
         """
         return {(*name[first:], *name[:first]) for name in self.names for first in range(len(name))}
 

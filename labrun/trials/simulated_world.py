@@ -94,7 +94,7 @@ def observe_encoding(world: World) -> None:
 
 
 def load_solution(world: World, solution: Solution) -> ModuleType:
-    """Execute the solution in a world, inside `labrun.solution.importable`. Raises SolutionError."""
+    """Execute the solution in a world, inside `labrun.solution.load.importable`. Raises SolutionError."""
     raft = world.import_module("raft")
     raft.__path__ = [*raft.__path__, str(solution.file.parent)]  # for `from raft.messages import ...`
     if solution.replaces_kvraft:

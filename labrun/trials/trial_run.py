@@ -43,7 +43,7 @@ class LabTest:
 
 @dataclass
 class Findings:
-    """What the watchers of a trial have found, whether or not the test has passed."""
+    """The findings of a trial's watchers, whether or not the test has passed."""
 
     races: Sequence[Race] = ()
     self_deadlocks: Sequence[Any] = ()  # of raft._harness.threads or labsim.errors

@@ -19,7 +19,7 @@ FailureKind = Literal[
     "log too large",
     "snapshot too large",
 ]
-"""What a check has found. Diagnoses use the kind, so that they need not search the message."""
+"""The kind of mistake that a check has found. Diagnoses read it, so that they need not search the message."""
 
 
 class LabFailure(AssertionError):

@@ -1,4 +1,4 @@
-"""What the harness shares with the code that runs a test: the solution, the log, the figures and the failure."""
+"""The state that the harness shares with the code that runs a test: the solution, log, figures and failure."""
 
 from __future__ import annotations
 

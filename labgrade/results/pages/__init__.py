@@ -127,7 +127,9 @@ def _state(t: TestGrade) -> str:
 def _test_section(t: TestGrade, grading: Grading, folder: Path | None) -> str:
     parts = [f"<h2>{text(t.test)}</h2>"]
     parts += [_failure(failure, t.trials, grading, folder) for failure in t.failures]
-    parts += [f'<p class="part">warning: {text(w)} (in {n} trials that passed)</p>' for w, n in t.warnings.items()]
+    parts += [
+        f'<p class="part">warning: {text(w)} (in {counted(n, "trial")} that passed)</p>' for w, n in t.warnings.items()
+    ]
     return f"<section>{''.join(parts)}</section>"
 
 

@@ -179,3 +179,30 @@ def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
     assert (tree / "README.md").exists()
     assert (tree / "raft/raft.py").read_text() == (SOLUTIONS / "styles/ticker.py").read_text()
     pytester.run(*command).assert_outcomes(passed=3, deselected=25)
+
+
+@pytest.fixture
+def of_e33de1a(tmp_path: Path) -> Path:
+    with tarfile.open(RELEASED / "e33de1a.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    return tmp_path
+
+
+def test_stored_failures_of_the_papers_rules_still_count_as_warnings(of_e33de1a: Path) -> None:
+    """This release ran --paper for the policy `warn`. Bob broke rules in one test, which costs half of its points."""
+    out = of_e33de1a / "finished"
+    (out / "grades.json").unlink()
+    assert main(["return", str(out)]) == 0
+    assert {g["name"]: g["score"] for g in json.loads((out / "grades.json").read_text())["submissions"]} == {
+        "ann": 30,
+        "bob": 25,
+    }
+
+
+def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_e33de1a: Path) -> None:
+    tree = of_e33de1a / "handout"
+    for _ in range(2):  # the second update reads the manifest
+        assert main(["handout", str(tree), "--update"]) == 0
+        assert "The tests of part 2A are graded" in (tree / "README.md").read_text()
+        assert json.loads((tree / ".lab.json").read_text())["grading"]["tests"] == TESTS
+    assert not (tree / "raft/delays.py").exists()  # so the student can use this name
