@@ -116,14 +116,17 @@ def exit_by_timeout(item: pytest.Item, settings: Any) -> None:
 # --- xdist ---------------------------------------------------------------------------------------------------------
 
 
-def never_repeat_crashed_tests(config: pytest.Config) -> None:
-    """Let `--dist loadfile`, `loadscope` and `loadgroup` go on with the next test after a worker has crashed.
-
-    By themselves, they give the same test to each new worker until xdist gives up. The other modes do not.
-    """
+def survive_crashed_workers(config: pytest.Config) -> None:
+    """Let each mode of `--dist` go on with the next test after a worker has crashed."""
     scheduler = getattr(config.pluginmanager.getplugin("dsession"), "sched", None)
-    if scheduler is None or not hasattr(scheduler, "assigned_work"):
-        return
+    if hasattr(scheduler, "assigned_work"):
+        _never_repeat_crashed_tests(scheduler)
+    elif hasattr(scheduler, "_removed2pending"):
+        _wait_for_new_workers(scheduler)
+
+
+def _never_repeat_crashed_tests(scheduler: Any) -> None:
+    """By themselves, `loadfile`, `loadscope` and `loadgroup` give the same test to each new worker."""
 
     def remove_node(node: Any) -> str | None:
         units: dict[str, dict[str, bool]] = scheduler.assigned_work[node]  # by scope: whether each test has ended
@@ -137,3 +140,21 @@ def never_repeat_crashed_tests(config: pytest.Config) -> None:
         return crashed
 
     scheduler.remove_node = remove_node
+
+
+def _wait_for_new_workers(scheduler: Any) -> None:
+    """By itself, `each` raises KeyError for a new worker that is still collecting, has nothing to do, or crashes."""
+
+    def add_node_collection(node: Any, collection: list[str], *groups: Any) -> None:
+        is_replacement = scheduler.collection_is_completed
+        type(scheduler).add_node_collection(scheduler, node, collection, *groups)
+        scheduler.node2collection[node] = list(collection)
+        if is_replacement and not scheduler.node2pending[node]:
+            scheduler.remove_node(node)
+            node.shutdown()
+
+    def schedule() -> None:
+        if all(node in scheduler.node2collection for node in scheduler.nodes):
+            type(scheduler).schedule(scheduler)
+
+    scheduler.add_node_collection, scheduler.schedule = add_node_collection, schedule

@@ -88,7 +88,7 @@ class Terminal:
         if not self._has_begun and any(map(NodeId.parse, ids)):
             get_settings(self.config)
             self._tally.expect(ids)
-            pytest_internals.never_repeat_crashed_tests(self.config)
+            pytest_internals.survive_crashed_workers(self.config)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_logstart(self, nodeid: str) -> None:

@@ -110,6 +110,31 @@ def test_each_mode_of_xdist_counts_each_trial_once(lab: Lab, mode: str) -> None:
     assert "did not run" not in result.stdout.str()
 
 
+# The first new worker ends its collection while the second is still collecting.
+SLOW_NEW_WORKERS = """
+import os, pathlib, time
+
+def pytest_collection():
+    worker, sign = os.environ.get("PYTEST_XDIST_WORKER"), pathlib.Path("collecting")
+    if worker == "gw3":
+        sign.touch()
+        time.sleep(0.5)
+    while worker == "gw2" and not sign.exists():
+        time.sleep(0.01)
+"""
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("crashing", [(1,), (0, 1)])
+def test_dist_each_goes_on_when_new_workers_overlap_or_crash(lab: Lab, crashing: tuple[int, ...]) -> None:
+    lab.pytester.makepyfile(slow_new_workers=SLOW_NEW_WORKERS)
+    source = CRASHES_ONCE.replace('"[trial1]"', repr(tuple(f"[trial{n}]" for n in crashing)))
+    options = "-n2", "--dist=each", "-pslow_new_workers", "--trials=3", "--seed=1", "--report=out"
+    lab.run_quick(*options, source=source, ini="pythonpath = .")
+    crashes = [("TestCrashes2A", n + 1, "exit" if n in crashing else "") for n in range(3)]
+    assert records_of(lab) == [*crashes, *(("TestPasses2A", seed, "") for seed in (1, 2, 3))]
+
+
 @pytest.mark.release
 def test_failure_in_one_worker_outweighs_a_pass_in_another(lab: Lab) -> None:
     source = f"{MARKED}import time\ndef TestDiffers2A(make_config, worker_id):\n    if worker_id == 'gw1':\n        time.sleep(0.5)\n        with make_config(1) as cfg: cfg.fail('only here')"
