@@ -87,6 +87,7 @@ class Record:
     journal: str | None = None  # its file, like `picture`; a .txt file beside it has columns
     virtual: bool = False  # always follows from `mode`
     broken_rules: tuple[str, ...] = ()  # the short name of each rule in `broken`, such as "two votes"
+    facts: tuple[str, ...] = ()  # changes of the servers' fields that explain the failure, each with its line
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

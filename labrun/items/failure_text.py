@@ -1,7 +1,7 @@
-"""Put the likely causes and the repeat command into the text of a failure.
+"""Put the facts, the likely causes and the repeat command into the text of a failure.
 
-Editors and JUnit XML show only that text. In the terminal, both belong at the end, below the test's steps and its
-output. So they are sections of the report again while pytest prints it.
+Editors and JUnit XML show only that text. In the terminal, the last two belong at the end, below the test's steps and
+its output. So all three are sections of the report again while pytest prints it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-LIKELY_CAUSES, REPEAT_WITH = "likely causes", "repeat with"  # titles of sections
+FACTS, LIKELY_CAUSES, REPEAT_WITH = "facts", "likely causes", "repeat with"  # titles of sections
 
 
 class FailureTexts:
@@ -23,7 +23,7 @@ class FailureTexts:
         self._other_forms: list[tuple[pytest.TestReport, Any, list[tuple[str, str]]]] = []
 
     def move_advice_into_text(self, report: pytest.TestReport) -> None:
-        advice = [section for section in report.sections if section[0] in (LIKELY_CAUSES, REPEAT_WITH)]
+        advice = [section for section in report.sections if section[0] in (FACTS, LIKELY_CAUSES, REPEAT_WITH)]
         self._other_forms.append((report, report.longrepr, report.sections))
         report.longrepr = _with_sections(report.longrepr, advice)
         report.sections = [section for section in report.sections if section not in advice]

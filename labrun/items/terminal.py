@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
+import shutil
 import sys
 import webbrowser
 from collections.abc import Generator, Iterator
@@ -18,15 +20,20 @@ from labrun.command_line.collection import explain_empty_selection, note_for_mis
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import save_seeds
-from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder
+from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items import interrupted_trials
-from labrun.items.failure_text import REPEAT_WITH, FailureTexts
+from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
+from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.trial_tally import TrialTally, list_seeds
+from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.record import Kind, NodeId, Record, without_numbers
 from labrun.trials_table import counted, repeat_lines, trials_table
 
 if TYPE_CHECKING:
     from labrun.report import Report
+
+ROWS_BELOW = 4  # of the first failure: up to two that say why pytest has stopped, its last line, and the prompt
+SENTENCE = re.compile(r"  \S|Test\b| +likely cause: ")  # a line of the lab, but not of a hunt's scenario
 
 
 class Terminal:
@@ -49,7 +56,16 @@ class Terminal:
     def show(self, line: str, nodeid: str) -> None:
         """Print a line about the test `nodeid`, in a single run only. It is never captured."""
         if get_settings(self.config).trials == 1:
-            self._write(line, nodeid)
+            self._write(self._wrapped(line) if SENTENCE.match(line) else line, nodeid)
+
+    @property
+    def _is_terminal(self) -> bool:
+        """Whether a person reads the output. In a pipe or a file, each message stays on one line for scripts."""
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        return reporter is not None and bool(reporter.isatty)
+
+    def _wrapped(self, text: str) -> str:
+        return "\n".join(wrap(text, terminal_width(self.config))) if self._is_terminal else text
 
     def _write(self, line: str, nodeid: str, **markup: bool) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
@@ -103,7 +119,7 @@ class Terminal:
     def _write_note(self, note: str | None) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         if reporter and note:
-            reporter.write_line(note, yellow=True)
+            reporter.write_line(self._wrapped(note), yellow=True)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
@@ -144,8 +160,9 @@ class Terminal:
         self._shown_kinds.add(record.kind)
         self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
         causes = [f"likely cause: {cause}" for cause in record.causes]
-        for line in [record.message, *causes, *[f"repeat with: {record.repeat}"] * no_summary]:
-            self._write(f"    {line}", report.nodeid)
+        facts = [f"  {fact}" for fact in record.facts]
+        for line in [record.message, *facts, *causes, *[f"repeat with: {record.repeat}"] * no_summary]:
+            self._write(self._wrapped(f"    {line}"), report.nodeid)
 
     def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
         """Make the record of a lab test whose process has ended or whose fixtures have failed."""
@@ -191,56 +208,110 @@ class Terminal:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_terminal_summary(self) -> Generator[None]:
-        """Shorten pytest's list of failures, and add the lab's summary below it."""
+        """Shorten pytest's list of failures, and add the lab's summary below it. It ends with the first failure."""
         reporter, s = self.config.pluginmanager.getplugin("terminalreporter"), existing_settings(self.config)
         if reporter is None:
             return (yield)
         if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
+        interrupted = interrupted_trials.load(self.config)
+        picture = []
+        if s and s.picture and (self.records or interrupted):
+            failed_first = sorted(self.records, key=lambda r: (r.passed, self._tally.place_of(r.nodeid)))
+            picture = [self._open_picture([*(t.picture for t in interrupted), *(r.picture for r in failed_first)])]
+        first = self._first_failure(reporter)
+        screen = self._fit(first, picture) if first else None
         with contextlib.ExitStack() as changed_reports:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
             if s and self.records:
-                changed_reports.enter_context(_one_report_of_each_kind(reporter, s))
+                shown = changed_reports.enter_context(_one_report_of_each_kind(reporter, s, self._tally))
+                if self._is_terminal:
+                    self._adapt_to_terminal(shown, screen)
             yield
         if self.records and all(record.passed for record in self.records):
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
-        interrupted = interrupted_trials.load(self.config)
+        if first and screen:
+            _show_failure(reporter, first.lab, screen)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
             for title, text in _coloured(trial.sections) if reporter.hasmarkup else trial.sections:
                 reporter.write_sep("-", title)
                 reporter.write_line(text)
-        if s and s.picture and (self.records or interrupted):
-            failed_first = sorted(self.records, key=lambda r: r.passed)
-            self._show_picture(reporter, [*(t.picture for t in interrupted), *(r.picture for r in failed_first)])
+        for line in picture:
+            reporter.write_line(line)
+
+    def _first_failure(self, reporter: pytest.TerminalReporter) -> pytest.TestReport | None:
+        """Return the first failed trial in the order of collection, or None with --tb=no.
+
+        A trial that the machine was too busy to judge says nothing about the solution, so the others come first.
+        """
+        reports = [*reporter.stats.get("failed", []), *reporter.stats.get("error", [])]
+        return min(
+            (report for report in reports if hasattr(report, "lab") and self.config.option.tbstyle != "no"),
+            key=lambda report: (report.lab.cause == "load", self._tally.place_of(report.nodeid)),
+            default=None,
+        )
+
+    def _fit(self, report: pytest.TestReport, lines_below: list[str]) -> LastScreen:
+        width = terminal_width(self.config)
+        height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
+        return fit_failure(report.lab, getattr(report, "lab_message", report.lab.message), width, height)
+
+    def _adapt_to_terminal(self, shown: list[pytest.TestReport], screen: LastScreen | None) -> None:
+        """Wrap the full reports. A single report omits the end that the last screen would repeat just below it."""
+        from labrun.items.trial_report import wrap_sections  # not above, because it imports the whole lab
+
+        repeated = []
+        if screen and len(shown) == 1 and get_settings(self.config).trials == 1:
+            repeated = [REPEAT_WITH, *[LIKELY_CAUSES] * screen.has_all_causes]
+        width = terminal_width(self.config)
+        for report in shown:
+            if hasattr(report, "lab"):
+                report.longrepr = wrap_traceback(report.longrepr, width)
+                report.sections = wrap_sections([s for s in report.sections if s[0] not in repeated], width)
 
     def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
         """Print the table of trials, the trials that have not run, and all failures."""
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
         missing = self._tally.describe_missing(s.seeds)
-        for line in [*trials_table(self.records), *missing, "", *repeat_lines(self.records)]:
-            reporter.write_line(line)
+        for line in trials_table(self.records):
+            reporter.write_line(self._wrapped(line) if line.startswith("warning: ") else line)
+        for line in [*missing, "", *repeat_lines(self.records)]:
+            reporter.write_line(self._wrapped(line))
 
-    def _show_picture(self, reporter: pytest.TerminalReporter, pictures: list[str | None]) -> None:
-        """Open the first picture that exists, and print its path."""
+    def _open_picture(self, pictures: list[str | None]) -> str:
+        """Open the first picture that exists, and return a line with its path."""
         name = next(filter(None, pictures), None)
         if name is None:
-            reporter.write_line("no picture: no test has created its servers")
-            return
+            return "no picture: no test has created its servers"
         picture = ((report_folder(self.config) or Path()) / name).resolve()
         opened = _has_display() and webbrowser.open(picture.as_uri())
-        reporter.write_line(f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}")
+        return f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}"
+
+
+def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: LastScreen) -> None:
+    reporter.write_sep("=", f"lab: first failure, {record.test}")
+    for line in screen.message:
+        reporter.write_line(line, red=True, bold=True)
+    for line in screen.facts:
+        reporter.write_line(line)
+    for title, lines in ((LIKELY_CAUSES, screen.causes), (REPEAT_WITH, [record.repeat])):
+        if lines:
+            reporter.write_sep("-", title)
+            reporter.write_line("\n".join(lines))
 
 
 @contextlib.contextmanager
-def _one_report_of_each_kind(reporter: pytest.TerminalReporter, s: Settings) -> Iterator[None]:
-    """Let pytest print a full report only for the first failure of each kind."""
+def _one_report_of_each_kind(
+    reporter: pytest.TerminalReporter, s: Settings, tally: TrialTally
+) -> Iterator[list[pytest.TestReport]]:
+    """Let pytest print a full report only for the first failure of each kind, and yield these reports."""
     failed = reporter.stats.get("failed", [])
-    shown = _first_of_each_kind(failed)
+    shown = _first_of_each_kind(sorted(failed, key=lambda report: tally.place_of(report.nodeid)))
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)
@@ -248,7 +319,7 @@ def _one_report_of_each_kind(reporter: pytest.TerminalReporter, s: Settings) -> 
             report.sections = _coloured(report.sections)
     if s.trials > 1 and failed:
         reporter.stats["failed"] = shown  # after many trials, the others have no line in the short summary either
-    yield
+    yield shown
     if failed:
         reporter.stats["failed"] = failed
 

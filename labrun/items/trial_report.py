@@ -16,8 +16,9 @@ import pytest
 
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
-from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH
+from labrun.items.failure_text import FACTS, LIKELY_CAUSES, REPEAT_WITH
 from labrun.items.interrupted_trials import InterruptedTrial
+from labrun.items.wrapping import wrap
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
 from labrun.solution.locate import SolutionError
@@ -31,6 +32,7 @@ from labwatch.views.step_log import shorten_log
 from labwatch.views.text_timeline import columns, painted
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
+SCENARIO = "save this as test_scenario.py"  # begins the title of the section that a hunt adds
 MAX_RACES = 10  # described in full
 MAX_COLUMNS_LINES = 60  # the last lines of --columns
 MAX_COMPARED = 10  # lines of a log
@@ -69,7 +71,14 @@ class TrialReport:
             elif ONLY_HARNESS in report.longreprtext and self._error and not self._error.__cause__:
                 report.longrepr = f"{type(self._error).__name__}: {self._error}"
             report.sections = [(title, text) for title, text in self._sections(report.sections) if text]
+            report.lab_message = self._whole_message()  # type: ignore[attr-defined]
         report.lab = self._record  # type: ignore[attr-defined]
+
+    def _whole_message(self) -> str:
+        """The failure's message with the details that the record omits, such as the servers' terms or the threads."""
+        message = self._record.message
+        text = facts_of(self._error) if self._error is not None else ""
+        return text if text.startswith(message) else "\n".join([message, *text.split("\n")[1:]])
 
     def after_ctrl_c(self) -> InterruptedTrial:
         """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
@@ -117,6 +126,7 @@ class TrialReport:
         journal.write(path, **self._header)
         lines = [
             f"{record.test}, seed {record.seed}: {record.message}",
+            *record.facts,
             f"repeat with: {record.repeat}",
             "",
             *columns(journal, width=10 + (record.servers or 3) * COLUMN_WIDTH, marks=self._marks),
@@ -171,7 +181,8 @@ class TrialReport:
         shared_state = shared(self._settings.solution, only_used=not self._settings.isolate)
         run_scenario = shell.join(["pytest", "test_scenario.py", *self._settings.repeatable])
         return [
-            (f"save this as test_scenario.py, and run: {run_scenario}", record.story),  # only after a hunt
+            (FACTS, "\n".join(record.facts)),
+            (f"{SCENARIO}, and run: {run_scenario}", record.story),  # only after a hunt
             ("the test so far", "\n".join(self._events())),
             ("no journal", self._journal_error),
             ("the paper's rules", "\n".join(self._rule_lines())),
@@ -233,6 +244,14 @@ def colour_columns(sections: Sequence[Section]) -> list[Section]:
     """Add colours for a terminal to the section of --columns."""
     return [
         (title, "\n".join(map(painted, text.split("\n"))) if title == COLUMNS else text) for title, text in sections
+    ]
+
+
+def wrap_sections(sections: Sequence[Section], width: int) -> list[Section]:
+    """Wrap the lab's sentences for a terminal. Code, columns and the solution's output keep their lines."""
+    return [
+        (title, text if title.startswith((SCENARIO, COLUMNS, "Captured", "picture")) else "\n".join(wrap(text, width)))
+        for title, text in sections
     ]
 
 

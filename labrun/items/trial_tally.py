@@ -15,6 +15,7 @@ class TrialTally:
     def __init__(self) -> None:
         self._records: dict[str, Record] = {}  # by node id
         self._waiting: dict[str, None] = {}  # the node ids without any report, in their order
+        self._places: dict[str, int] = {}  # by node id: its place in the order of collection
 
     @property
     def records(self) -> list[Record]:
@@ -23,6 +24,11 @@ class TrialTally:
     def expect(self, nodeids: Iterable[str]) -> None:
         """Note the items that pytest has selected."""
         self._waiting = dict.fromkeys(nodeids)
+        self._places = {nodeid: place for place, nodeid in enumerate(self._waiting)}
+
+    def place_of(self, nodeid: str) -> int:
+        """The place of an item in the order of collection. The workers of xdist finish in another order."""
+        return self._places.get(nodeid, len(self._places))
 
     def settle(self, nodeid: str) -> None:
         """Note that an item has an outcome. A skipped one has no record."""
