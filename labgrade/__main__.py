@@ -34,7 +34,7 @@ from labgrade.handout.contents import Handout
 from labgrade.results import texts
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
-from labgrade.store.grades_folder import disk_errors, read_grading, read_submissions, seed_of
+from labgrade.store.grades_folder import GradesFolder, disk_errors, read_grading, read_submissions, seed_of
 from labgrade.store.intake import NamedInOptions, apply_options, read_class
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.resubmissions import examine_again
@@ -235,7 +235,7 @@ def _grade(options: argparse.Namespace) -> None:
     roster = load_roster(out, options.roster, options.groups)
     found, notes = read_class(options.submissions, out, roster, course_files)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
-    grade_class(Batch(submissions, grading, out), roster, _runner(options), notes)
+    grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), notes)
 
 
 def _regrade(options: argparse.Namespace) -> None:
@@ -246,7 +246,7 @@ def _regrade(options: argparse.Namespace) -> None:
     stored = {s.name: s for s in (decisions.find_stored(out, name, roster) for name in options.names)}
     with disk_errors(out):
         submissions = [examine_again(s, options.file) for s in stored.values()]
-    grade_class(Batch(submissions, read_grading(out)[0], out, anew=True), roster, _runner(options))
+    grade_class(GradesFolder(out, anew=True), submissions, read_grading(out)[0], roster, _runner(options))
 
 
 def _runner(options: argparse.Namespace) -> Callable[[Batch], None]:

@@ -25,7 +25,6 @@ import os
 import sys
 import time
 import zipfile
-from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -38,8 +37,9 @@ from labgrade.base.scratch import replace_file, scratch_folder, stopping_on_sign
 from labgrade.base.selection import collect
 from labgrade.handout.contents import TEMPLATES, write_autograder
 from labgrade.results.publish import publish
-from labgrade.running.batch import Batch
+from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import Runner
+from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.lateness import is_late_on_gradescope
 from labgrade.submissions.submission import look
 
@@ -107,11 +107,10 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
         policy = replace(policy, timeout=min(policy.limit, seconds / 10))
     if policy.rule == "all":
         policy = replace(policy, give_up=1)  # the test has lost its points, and the others need the time
-    with scratch_folder() as out, closing(Batch([submission], policy, out)) as batch:
-        batch.prepare(tests)
-        print(*batch.news, sep="\n", flush=True)
+    with scratch_folder() as out, open_batch(GradesFolder(out), [submission], policy, tests=tests) as batch:
+        print(*batch.news(), sep="\n", flush=True)
         batch.run(Runner(batch.processes, side_by_side=SIDE_BY_SIDE), lambda: None, ["trials"], end)
-        publish(batch)
+        publish(batch.graded_class)
         return dict(json.loads((out / submission.name / "results.json").read_text()))
 
 

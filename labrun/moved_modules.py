@@ -184,7 +184,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labgrade.similar_submissions": "labgrade.submissions.similar_submissions",
     "labgrade.student_lookup": "labgrade.students.lookup",
     "labgrade.submission_copy": "labgrade.submissions.submission_copy",
-    "labgrade.trial_counts": "labgrade.store.trial_counts",
+    "labgrade.trial_counts": "labgrade.store.trial_results",
     "labgrade.which_half": "labgrade.commands.which_half",
     "labgrade.worker_plugin": "labgrade.worker.plugin",
     "labgrade.workflow": "labgrade.handout.workflow",

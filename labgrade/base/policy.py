@@ -56,7 +56,6 @@ MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "v
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
 """s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct Raft needs.
 One that saves its whole log at each change takes 110 s for TestReliableChurn2C on a 2 GHz Xeon."""
-FORMER_TIMEOUTS: dict[Mode, float] = {"sim": 30.0, "race": 120.0}  # in gradings that an earlier release began
 
 
 @dataclass(frozen=True)

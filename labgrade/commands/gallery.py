@@ -32,7 +32,7 @@ import warnings
 from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import closing, redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -41,8 +41,9 @@ from labgrade.base.errors import GradingError
 from labgrade.base.paths import GALLERY, HARNESS_TESTS
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
-from labgrade.running.batch import Batch
+from labgrade.running.batch import open_batch
 from labgrade.running.progress import run
+from labgrade.store.grades_folder import GradesFolder
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrun.command_line.options import Amount
@@ -138,14 +139,13 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
         submissions = [Submission(bug.path, bug.name, solution=bug.path.name, called=bug.path.name) for bug in of_part]
         settings = replace(grading, parts=part, trusted=True, confirm=0)
         with scratch_folder() as out:
-            with closing(Batch(submissions, settings, out)) as batch:
-                batch.prepare()
+            with open_batch(GradesFolder(out), submissions, settings) as batch:
+                tests = batch.graded_class.tests
                 for bug in of_part:
-                    for test in dict(bug.caught_by).keys() - set(batch.tests):
-                        raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(batch.tests)}")
+                    for test in dict(bug.caught_by).keys() - set(tests):
+                        raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(tests)}")
                 run(batch, processes)
             found = {bug: _records(bug, graded) for bug, graded in zip(of_part, batch.graded, strict=True)}
-        tests = batch.tests
         width = max(len(bug.name) for bug in of_part)
         print(f"\n{part}: % of {grading.trials} trials that failed, by test ({grading.mode})")
         for number, test in enumerate(tests, 1):

@@ -12,54 +12,62 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
+from labgrade.base.policy import Grading
 from labgrade.base.wording import shown_path
 from labgrade.results.grades import read_grades
 from labgrade.results.publish import publish
 from labgrade.results.texts import closing_table
 from labgrade.results.uploads import ClassResults, return_grades
-from labgrade.running.batch import Batch
+from labgrade.running.batch import Batch, open_batch
+from labgrade.store import old_releases
+from labgrade.store.graded_class import GradedClass, open_class
 from labgrade.store.grades_folder import (
     GradesFolder,
     disk_errors,
-    is_of_first_release,
     read_grading,
+    read_settings,
     read_submissions,
     store_submission,
 )
 from labgrade.store.intake import with_facts
 from labgrade.store.kept_roster import keep_roster
-from labgrade.store.trial_results import Graded
 from labgrade.students.matching import match
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.submission import Submission
 
 
-def grade_class(batch: Batch, roster: Roster | None, run: Callable[[Batch], None], notes: Sequence[str] = ()) -> None:
-    """Run the missing trials of a batch with `run`, and write the results. Raises GradingError."""
+def grade_class(
+    folder: GradesFolder,
+    submissions: Sequence[Submission],
+    grading: Grading,
+    roster: Roster | None,
+    run: Callable[[Batch], None],
+    notes: Sequence[str] = (),
+) -> None:
+    """Run the missing trials of some submissions with `run`, and write the class's results. Raises GradingError."""
     if roster:
-        ScoreColumn(roster, batch.grading.assignment)  # an error comes now, and not after hours
-    before = read_submissions(batch.out)
-    with closing(batch):
-        batch.prepare()
-        if roster and keep_roster(batch.out, roster):
-            _trust_class_list(batch)
+        ScoreColumn(roster, grading.assignment)  # an error comes now, and not after hours
+    out, before = folder.out, read_submissions(folder.out)
+    with open_batch(folder, submissions, grading, roster) as batch:
+        graded_class = batch.graded_class
+        if roster and keep_roster(out, roster):
+            _trust_class_list(graded_class)
         elif roster and before:
             _mark_newer_than_list(batch, before, roster)
         counts = batch.counts()
-        early = match([graded.submission for graded in batch.everybody], roster).questions
-        lines = [*notes, *_notes_on(roster, batch), *batch.news, *(early if counts.done < counts.total else ())]
-        print(*lines, sep="\n", flush=True)
+        early = graded_class.matches.questions if counts.done < counts.total else ()
+        print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early, sep="\n", flush=True)
         try:
             run(batch)
         except KeyboardInterrupt:
-            print(f"stopped. The same `grade` command goes on with what is left in {batch.out}", file=sys.stderr)
+            print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
             raise
-        results = _publish(batch, roster)
-        shown_rows = {graded.name for graded in (batch.graded if batch.anew else batch.everybody)}
-        table = closing_table([g for g in results.grades.values() if g.name in shown_rows], batch.grading, batch.tests)
-        print(*table, *return_grades(batch.out, results), sep="\n")
-    print(f"in {shown_path(batch.out)}: index.html, grades.csv, grades.json, and a folder for each submission")
+        results = _publish(graded_class)
+        shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
+        table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
+        print(*table, *return_grades(out, results), sep="\n")
+    print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
 def return_class(
@@ -69,7 +77,7 @@ def return_class(
 
     `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
     """
-    if is_of_first_release(out):
+    if old_releases.is_first_release(read_settings(out)):
         grades, grading = read_grades(out)
         submissions = {name: Submission(Path(g.path), name) for name, g in grades.items()}
         results = ClassResults(grading, submissions, grades, roster, match(submissions.values(), roster))
@@ -82,35 +90,29 @@ def return_class(
             folder.hold()
             for s in changed:
                 store_submission(out, s)
-        with closing(Batch([], grading, out)) as batch:
-            batch.read_results(tests)
+        with open_class(GradesFolder(out), grading, tests, roster) as graded_class:
             if is_current:
-                _trust_class_list(batch)
-            print(*_notes_on(roster, batch), *return_grades(out, _publish(batch, roster)), sep="\n")
+                _trust_class_list(graded_class)
+            print(*_notes_on_class_list(graded_class), *return_grades(out, _publish(graded_class)), sep="\n")
     if roster:
         keep_roster(out, roster)
 
 
-def _notes_on(roster: Roster | None, batch: Batch) -> list[str]:
-    return [*roster.notes, *roster.unknown_columns(batch.grading.assignment)] if roster else []
+def _notes_on_class_list(graded_class: GradedClass) -> list[str]:
+    roster = graded_class.roster
+    return [*roster.notes, *roster.unknown_columns(graded_class.grading.assignment)] if roster else []
 
 
-def _publish(batch: Batch, roster: Roster | None) -> ClassResults:
+def _publish(graded_class: GradedClass) -> ClassResults:
     """Bring the submissions in line with the class list, and compute and write their grades."""
-    matches = match([graded.submission for graded in batch.everybody], roster)
-    for graded in batch.everybody:
-        s = with_facts(graded.submission, matches)
+    for graded in graded_class:
+        s = with_facts(graded.submission, graded_class.matches)
         if s.late != graded.submission.late:
             print(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
-        _update(batch, graded, s)
-    maximums = {}
-    if roster:
-        column = ScoreColumn(roster, batch.grading.assignment)
-        for graded in batch.everybody:
-            maximums[graded.name] = column.maximum(matches.students.get(graded.name, roster.students)[0])
-    grades = {g.name: g for g in publish(batch, matches, maximums)}
-    submissions = {graded.name: graded.submission for graded in batch.everybody if graded.name in grades}
-    return ClassResults(batch.grading, submissions, grades, roster, matches)
+        graded_class.update(s)
+    grades = {g.name: g for g in publish(graded_class)}
+    submissions = {name: graded_class.submissions[name].submission for name in grades}
+    return ClassResults(graded_class.grading, submissions, grades, graded_class.roster, graded_class.matches)
 
 
 def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster: Roster) -> None:
@@ -119,16 +121,9 @@ def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster
         s = graded.submission
         is_changed = s.name in before and not s.has_same_files(before[s.name])
         if is_changed or (s.name not in before and roster.platform == "moodle"):
-            _update(batch, graded, replace(s, is_newer_than_list=True))
+            batch.graded_class.update(replace(s, is_newer_than_list=True))
 
 
-def _trust_class_list(batch: Batch) -> None:
-    for graded in batch.everybody:
-        _update(batch, graded, replace(graded.submission, is_newer_than_list=False))
-
-
-def _update(batch: Batch, graded: Graded, s: Submission) -> None:
-    if s != graded.submission:
-        graded.submission = s
-        with disk_errors(batch.out):
-            store_submission(batch.out, s)
+def _trust_class_list(graded_class: GradedClass) -> None:
+    for graded in graded_class:
+        graded_class.update(replace(graded.submission, is_newer_than_list=False))

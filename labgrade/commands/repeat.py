@@ -11,7 +11,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
-from labgrade.store.grades_folder import disk_errors, read_grading, read_submissions
+from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import Key, Run
@@ -28,8 +28,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
         raise GradingError(f"there is no submission {name} in {out}")
     if test not in ("", *tests):
         raise GradingError(f"there is no test {test} among {', '.join(tests)}")
-    graded = Graded(submission, out / name)
-    records = graded.records()["trials"]
+    records = read_results(out, submission, read_settings(out)).records()["trials"]
     failed = [key for key, record in records.items() if not record.passed and test in ("", key.test)]
     if not failed and not test:
         raise GradingError(f"no trial of {name} has failed: name a test to repeat its first trial")
@@ -38,7 +37,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
     folder = out / name / "repeated"
     shutil.rmtree(folder, ignore_errors=True)
     processes = Processes(grading, out)
-    block = Block(graded, "trials", [Key(test, 0)])
+    block = Block(Graded(submission, out / name), "trials", [Key(test, 0)])
     with disk_errors(out), scratch_folder() as copy:
         take(submission, copy)
         sys.stdout.flush()

@@ -7,16 +7,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from labgrade.base.policy import parts_in_words
-from labgrade.running.batch import Batch
 from labgrade.running.progress import counts_in_words
-from labgrade.store.grades_folder import (
-    former_confirm,
-    is_of_first_release,
-    read_grading,
-    read_results,
-    read_settings,
-    read_submissions,
-)
+from labgrade.store import old_releases
+from labgrade.store.graded_class import peek_at_class
+from labgrade.store.grades_folder import read_settings
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import Run
 from labrun.trials_table import counted, table
@@ -29,24 +23,15 @@ def status(out: Path) -> list[str]:
     there are in all, how many failed, and the current trial or the reason why the submission cannot be graded. The
     number of all trials may still grow, because a part is hunted only after one of its tests has passed.
     """
-    known = read_settings(out)
-    if is_of_first_release(out):
-        g, names, is_done = known["settings"], known["submissions"], (out / "grades.json").exists()
-        return [
-            f"{out}: part {g['parts']}, {g['trials']} trials from seed {g['seed']} on, {g['mode']}, "
-            "by an older release",
-            f"{counted(len(names), 'submission')}, {'all done' if is_done else 'not finished'}: {', '.join(names)}",
-            "`explain` shows the grades" if is_done else "the same `grade` command grades them again",
-        ]
-    grading, tests = read_grading(out)
-    batch = Batch([], grading, out)
-    batch.tests = tests
-    submissions = [s for s in read_submissions(out).values() if not s.removed]
-    batch.graded = [read_results(out, s, former_confirm(known)) for s in submissions]
+    settings = read_settings(out)
+    if old_releases.is_first_release(settings):
+        return old_releases.first_release_status(out, settings)
+    graded_class = peek_at_class(out)
+    grading, tests, everybody = graded_class.grading, graded_class.tests, list(graded_class)
     running = _is_running(out)
     rows, finished = [["submission", "trials", "failed", ""]], 0
-    for graded in batch.graded:
-        done, passed, total = batch.counts(graded)
+    for graded in everybody:
+        done, passed, total = graded_class.counts([graded])
         if done < total or graded.trouble:
             remark = graded.trouble or (_current_trial(graded) if running else "")
             rows.append([graded.name, f"{done}/{total}", str(done - passed), remark])
@@ -54,7 +39,7 @@ def status(out: Path) -> list[str]:
     return [
         f"{out}: {parts_in_words(tests)}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
         f"{grading.mode}; {'running' if running else 'not running'}",
-        f"{counts_in_words(batch.counts())}; {finished} of {len(batch.graded)} submissions are done",
+        f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *(["", *table(rows)] if len(rows) > 1 else []),
     ]
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
-from labgrade.store.grades_folder import disk_errors, read_grading, read_submissions
+from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
@@ -33,7 +33,7 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     if submission is None:
         raise GradingError(f"there is no submission {name} in {out}")
     first_failures: dict[str, Key] = {}
-    for key, record in sorted(Graded(submission, out / name).records()["trials"].items()):
+    for key, record in sorted(read_results(out, submission, read_settings(out)).records()["trials"].items()):
         has_failed = not record.passed and record.cause != "not_run"
         if has_failed and test in ("", key.test) and needs_service(key.test, map(Path, grading.tests)):
             first_failures.setdefault(key.test, key)

@@ -22,9 +22,7 @@ import msgspec
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.wording import listed, shown_path
-from labgrade.running.batch import Batch
-from labgrade.running.busy_machine_retries import STILL_TOO_BUSY
-from labgrade.store.trial_counts import count_trials, trials_wanted
+from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Key, Stage
@@ -35,6 +33,7 @@ from labrun.trials_table import counted, grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
 MAX_WARNING = 200  # characters
+STILL_TOO_BUSY = "the machine was too busy to judge; the same command runs them again"
 CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a Raft has done anything
 
 
@@ -61,7 +60,7 @@ class TestGrade:
     max_score: float
     failures: list[Failure]
     isolated_passed: int = 0  # those of the next field that passed
-    isolated_trials: int = 0  # those of `trials` that the policy's `confirm` has added (labgrade.store.trial_counts)
+    isolated_trials: int = 0  # those of `trials` that the policy's `confirm` has added
     warnings: dict[str, int] = field(default_factory=dict)  # each warning, and the number of passed trials that had it
     loads: int = 0  # trials that were run again, because the machine was too busy
     broken: int = 0  # trials in which a rule of the paper was broken
@@ -146,11 +145,11 @@ def on_class_scale(g: Grade) -> Grade:
     return replace(g, score=score, max_score=max_score, penalty=penalty, tests=tests, hunted=hunted)
 
 
-def grade(batch: Batch, graded: Graded) -> Grade:
+def grade(graded_class: GradedClass, graded: Graded) -> Grade:
     """Compute the grade of a submission. Raises OSError if its records cannot be read."""
-    s, g = graded.submission, batch.grading
+    s, g = graded.submission, graded_class.grading
     known = graded.records()
-    tests = [_grade_test(batch, graded, known, test) for test in batch.tests]
+    tests = [_grade_test(graded_class, graded, known, test) for test in graded_class.tests]
     hunted = _grade_hunts(g, known, tests)
     score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
     penalty = round(score * g.late_penalty, 2) if s.late else 0.0
@@ -172,18 +171,18 @@ def grade(batch: Batch, graded: Graded) -> Grade:
         look=[*s.doubts, *map(hunt_summary, hunted), *_remarks(tests)],
         tests=tests,
         hunted=hunted,
-        withheld=_why_withheld(batch, graded),
+        withheld=_why_withheld(graded_class, graded),
     )
 
 
-def _why_withheld(batch: Batch, graded: Graded) -> str:
+def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     s = graded.submission
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if s.undecided:
-        command = f"regrade {shown_path(batch.out)} {s.name} --file FILE"
+        command = f"regrade {shown_path(graded_class.out)} {s.name} --file FILE"
         return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
-    if batch.grading.hunt_cost and batch.left(graded, "hunt"):
+    if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "its hunt has not run. Run `grade` again"
     return ""
 
@@ -247,17 +246,20 @@ def paper_summary(g: Grade) -> str:
     return "unchecked" if any(t.unchecked for t in g.tests) else "ok"
 
 
-def _grade_test(batch: Batch, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str) -> TestGrade:
-    g, points = batch.grading, batch.grading.worth(test)
+def _grade_test(
+    graded_class: GradedClass, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str
+) -> TestGrade:
+    g, points = graded_class.grading, graded_class.grading.worth(test)
     if graded.trouble:
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
         return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm)
-    counts = count_trials(graded, test, g)
-    records = [*_of_test(known["trials"], test, trials_wanted(graded, test, g)), *_of_test(known["isolated"], test)]
+    counts = graded.count_trials(test, g)
+    records = [*_of_test(known["trials"], test, graded.trials_wanted(test, g)), *_of_test(known["isolated"], test)]
     failures = list(_failures(records))
     if counts.missing:
-        load = graded.loads[test] and not batch.out_of_time
-        missing = f"{counted(counts.missing, 'trial')} without a record: {STILL_TOO_BUSY if load else batch.stopped}"
+        load = graded.loads[test] and not graded_class.out_of_time
+        why = STILL_TOO_BUSY if load else _why_not_run(graded_class)
+        missing = f"{counted(counts.missing, 'trial')} without a record: {why}"
         failures.append(Failure(missing, [], "", cause="load" if load else "not_run"))
     return TestGrade(
         test=test,
@@ -273,6 +275,13 @@ def _grade_test(batch: Batch, graded: Graded, known: dict[Stage, dict[Key, Recor
         broken=sum(bool(r.broken) for r in records),
         unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),
     )
+
+
+def _why_not_run(graded_class: GradedClass) -> str:
+    if not graded_class.out_of_time:
+        return "the same `grade` command runs them, if it names this submission"
+    costs = graded_class.grading.not_run == "fail"
+    return "there was no time for them" + costs * ", and they count as failed: if all others pass, tell the staff"
 
 
 def _of_test(known: dict[Key, Record], test: str, limit: int | None = None) -> list[Record]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Mapping
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
@@ -18,10 +17,10 @@ from labgrade.results.gradebooks import write_csv
 from labgrade.results.grades import Grade, as_stored, could_not_be_graded, grade, is_finished, paper_summary
 from labgrade.results.gradescope_results import gradescope_results
 from labgrade.results.texts import describe_grade, first_failure
-from labgrade.running.batch import Batch
+from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import Graded
-from labgrade.students.matching import Matches
+from labgrade.students.score_column import ScoreColumn
 from labgrade.worker.run_folder import Run, opened
 from labrun import HOME
 from labwatch.picture import MAX_PAGE, ours
@@ -29,34 +28,41 @@ from labwatch.picture import MAX_PAGE, ours
 LOG = 200_000  # bytes of a log that are kept
 
 
-def publish(batch: Batch, matches: Matches | None = None, maximums: Mapping[str, float] | None = None) -> list[Grade]:
-    """Compute the grades of the submissions that count, and write them. Raises GradingError if the disk refuses them.
-
-    `matches` and `maximums` have each submission's students and maximum score in the class list, if there is one.
-    """
-    matches, grades = matches or Matches(), []
-    with disk_errors(batch.out):
-        for graded in batch.everybody:
+def publish(graded_class: GradedClass) -> list[Grade]:
+    """Compute the grades of the submissions that count, and write them. Raises GradingError if the disk refuses."""
+    out, grading, matches = graded_class.out, graded_class.grading, graded_class.matches
+    maximums, grades = _maximums_in_class_list(graded_class), []
+    with disk_errors(out):
+        for graded in graded_class:
             if graded.name not in matches.replaced:
-                g = _grade_with_files(batch, graded)
-                g.names, g.max_in_class_list = matches.names(g.name), (maximums or {}).get(g.name, 0.0)
-                _write_texts(graded.folder, g, batch.grading.rule)
+                g = _grade_with_files(graded_class, graded)
+                g.names, g.max_in_class_list = matches.names(g.name), maximums.get(g.name, 0.0)
+                _write_texts(graded.folder, g, grading.rule)
                 grades.append(g)
         if not grades:
-            raise GradingError(f"{batch.out} has no submissions: run `grade` first")
+            raise GradingError(f"{out} has no submissions: run `grade` first")
         stored = list(map(as_stored, grades))
-        whole = {"schema": 3, "separate_trials": True, "settings": batch.grading, "submissions": stored}
-        replace_file(batch.out / "grades.json", json.dumps(whole, default=vars).encode())
-        rows = [_row(g, batch.grading) for g in grades]
-        write_csv(batch.out / "grades.csv", list(rows[0]), map(dict.values, rows), "utf-8-sig")
+        whole = {"schema": 3, "separate_trials": True, "settings": grading, "submissions": stored}
+        replace_file(out / "grades.json", json.dumps(whole, default=vars).encode())
+        rows = [_row(g, grading) for g in grades]
+        write_csv(out / "grades.csv", list(rows[0]), map(dict.values, rows), "utf-8-sig")
     return grades
 
 
-def _grade_with_files(batch: Batch, graded: Graded) -> Grade:
+def _maximums_in_class_list(graded_class: GradedClass) -> dict[str, float]:
+    """The maximum score that the class list has for each submission, by the submission's name."""
+    roster, students = graded_class.roster, graded_class.matches.students
+    if not roster:
+        return {}
+    column = ScoreColumn(roster, graded_class.grading.assignment)
+    return {name: column.maximum(students.get(name, roster.students)[0]) for name in graded_class.submissions}
+
+
+def _grade_with_files(graded_class: GradedClass, graded: Graded) -> Grade:
     with graded.errors_as_trouble():
-        g = grade(batch, graded)
+        g = grade(graded_class, graded)
         _keep_files(graded.folder, g)
-    return grade(batch, graded) if graded.trouble else g
+    return grade(graded_class, graded) if graded.trouble else g
 
 
 def _write_texts(folder: Path, g: Grade, rule: str) -> None:

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 MAX_RETRIES = 5
-STILL_TOO_BUSY = "the machine was too busy to judge; the same command runs them again"
 
 
 def run_with_retries(run_missing_trials: Callable[[int], bool]) -> None:

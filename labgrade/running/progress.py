@@ -7,9 +7,10 @@ import sys
 import time
 from contextlib import closing, nullcontext
 
-from labgrade.running.batch import Batch, Counts
+from labgrade.running.batch import Batch
 from labgrade.running.block_runner import Runner
 from labgrade.running.cluster import Cluster
+from labgrade.store.graded_class import Counts
 
 SHOWN = 3  # submissions that the line names
 

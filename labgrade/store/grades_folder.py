@@ -21,10 +21,11 @@ from typing import Any
 import msgspec
 
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import FORMER_TIMEOUTS, Grading
+from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file
 from labgrade.base.wording import shown_path
 from labgrade.sandbox.process import SandboxError
+from labgrade.store import old_releases
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.export_names import parse_name
@@ -73,16 +74,10 @@ def read_settings(out: Path) -> dict[str, Any]:
         raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
 
 
-def is_of_first_release(out: Path) -> bool:
-    """Whether the first release has written the folder: it judged in another way, and stored only the grades."""
-    return "settings" in read_settings(out)
-
-
 def seed_of(out: Path) -> int:
     """The seed of the grading that has been started in `out`, or else a new one."""
     with contextlib.suppress(GradingError, KeyError):
-        known = read_settings(out)
-        return int(known.get("settings", known)["seed"])  # the first release had a table of settings
+        return old_releases.stored_seed(read_settings(out))
     return random.SystemRandom().randrange(1, 2**31)
 
 
@@ -131,14 +126,10 @@ def store_submission(out: Path, submission: Submission) -> None:
     replace_file(out / submission.name / "submission.json", msgspec.json.encode(stored))
 
 
-def former_confirm(settings: dict[str, Any]) -> int:
-    """The isolated trials of each test that the release wanted which began a grading (labgrade.store.trial_counts)."""
-    return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
-
-
-def read_results(out: Path, submission: Submission, confirm: int) -> Graded:
-    """Count the trials that `out` has of a submission. `confirm` is the result of `former_confirm`."""
-    graded = Graded(submission, out / submission.name, former_confirm=confirm, trouble=submission.reason)
+def read_results(out: Path, submission: Submission, settings: dict[str, Any]) -> Graded:
+    """Count the trials that `out` has of a submission. `settings` is the result of `read_settings`."""
+    graded = old_releases.results_of(submission, out / submission.name, settings)
+    graded.trouble = submission.reason
     graded.read_runs()
     return graded
 
@@ -148,14 +139,12 @@ class GradesFolder:
 
     def __init__(self, out: Path, anew: bool = False) -> None:
         self.out = out
-        self._anew = anew
+        self.anew = anew
         self.news: list[str] = []  # changes that a person should know about
         self._held = contextlib.ExitStack()
 
-    def begin(
-        self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str]
-    ) -> tuple[list[Graded], list[Graded]]:
-        """Begin a grading, or go on with one. Returns its submissions, and the others that have results here.
+    def begin(self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str]) -> list[Graded]:
+        """Begin a grading, or go on with one. Returns `submissions` and the others that have results here.
 
         Raises GradingError if the folder is in use, or has the results of another grading.
         """
@@ -165,17 +154,17 @@ class GradesFolder:
         self.out.mkdir(parents=True, exist_ok=True)
         self.hold()
         before = self._check(grading) if file.exists() else {}
-        confirm = former_confirm(before)
-        requested = {"tests": list(tests), "policy": asdict(grading), "former_confirm": confirm}
-        replace_file(file, json.dumps(grading.fixed_settings() | requested, indent=1).encode())
+        requested = {"tests": list(tests), "policy": asdict(grading)}
+        settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
+        replace_file(file, json.dumps(settings, indent=1).encode())
         not_graded_now = read_submissions(self.out)
         own_tests = describe_own_tests(grading.tests)
         submissions = [replace(s, own_tests=own_tests) for s in submissions]
-        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), confirm) for s in submissions]
-        others = [read_results(self.out, s, confirm) for s in not_graded_now.values() if not s.removed]
+        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), settings) for s in submissions]
+        others = [read_results(self.out, s, settings) for s in not_graded_now.values() if not s.removed]
         for other in others:
             other.outdated = why_outdated(other) or changed_own_tests(other.submission.own_tests, own_tests)
-        return graded, others
+        return graded + others
 
     def close(self) -> None:
         """Let another grading begin here."""
@@ -192,13 +181,11 @@ class GradesFolder:
     def _check(self, grading: Grading) -> dict[str, Any]:
         """Read `grading.json`, or move the first release's files aside. Raises GradingError for another grading."""
         known = read_settings(self.out)
-        if is_of_first_release(self.out):
-            names = ("grading.json", "grades.csv", "grades.json", *known.get("submissions", ()))
-            aside = _move_aside(self.out, [self.out / name for name in names if (self.out / name).exists()])
+        if old_releases.is_first_release(known):
+            aside = _move_aside(self.out, old_releases.first_release_files(self.out, known))
             self.news.append(f"the results of an older release are in {aside}; all submissions are graded again")
             return {}
-        if not grading.timeout and known.get("limit") == FORMER_TIMEOUTS.get(grading.mode):
-            known["limit"] = grading.limit
+        known = old_releases.fixed_settings(known, grading)
         for name, value in grading.fixed_settings().items():
             if known.get(name) != value:
                 raise GradingError(
@@ -207,14 +194,14 @@ class GradesFolder:
                 )
         return known
 
-    def _begin_one(self, submission: Submission, before: Submission | None, confirm: int) -> Graded:
+    def _begin_one(self, submission: Submission, before: Submission | None, settings: dict[str, Any]) -> Graded:
         name, folder = submission.name, self.out / submission.name
         folder.mkdir(exist_ok=True)
-        graded = read_results(self.out, submission, confirm)
+        graded = read_results(self.out, submission, settings)
         results = [path for path in folder.iterdir() if not path.name.startswith("earlier-")]
         if results and (why := self._why_again(graded, before)):
             self.news.append(f"{why}; its earlier results are in {shown_path(_move_aside(folder, results))}")
-            graded = read_results(self.out, submission, confirm)
+            graded = read_results(self.out, submission, settings)
         if before and before.late != submission.late:
             now = "late" if submission.late else "in time"
             self.news.append(f"{name} counts as {now} from now on (--late and --on-time change it)")
@@ -233,7 +220,7 @@ class GradesFolder:
         change = changed_packages(graded, before.packages, s.packages)
         if change := change or changed_own_tests(before.own_tests, s.own_tests):
             return f"{s.name} is graded again, because {change}"
-        return f"{s.name} is graded again" if self._anew else ""
+        return f"{s.name} is graded again" if self.anew else ""
 
 
 def _move_aside(folder: Path, paths: Iterable[Path]) -> Path:

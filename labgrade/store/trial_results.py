@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple, get_args
 
 from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import GRADERS_OWN, Refused
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Key, Plan, Run, Stage
@@ -42,6 +43,17 @@ class CostlyFailures(NamedTuple):
     message: str = ""  # of the last one
 
 
+class TrialCounts(NamedTuple):
+    """The trials of one test of a submission. The policy's `trials` and its `confirm` further ones count alike."""
+
+    wanted: int
+    missing: int  # trials without a record
+    passed: int
+    further: int  # those of the wanted trials that exceed the policy's `trials`
+    further_passed: int
+    share: float  # of the test's points, from 0 to 1
+
+
 @dataclass(slots=True)
 class Graded:
     """A submission, and what is known about its trials."""
@@ -51,10 +63,6 @@ class Graded:
     tally: dict[Stage, Tally] = field(default_factory=lambda: {stage: Tally() for stage in get_args(Stage)})
     costly: dict[str, CostlyFailures] = field(default_factory=dict)  # by test
     loads: Counter[str] = field(default_factory=Counter)  # by test: trials for which the machine was too busy
-    unconfirmed: set[Key] = field(default_factory=set)  # trials that an earlier release ran without isolation
-    former_confirm: int = (
-        0  # isolated trials of each test that this release wanted for them (labgrade.store.trial_counts)
-    )
     lab: str = ""  # the version of the lab that judged it first
     trouble: str = ""  # why it cannot be graded now
     not_judged: bool = False  # whether the trouble is not the submission's fault, so that it has no score yet
@@ -94,9 +102,17 @@ class Graded:
     def read_runs(self) -> None:
         """Count the trials that the submission's runs have recorded."""
         for plan, record in self._read():
-            is_new = self.add(plan.stage, record)
-            if is_new and plan.stage == "trials" and plan.isolated is None and record.cause != "load":
-                self.unconfirmed.add(Key(record.test, record.trial))
+            self.add(plan.stage, record)
+
+    def trials_wanted(self, test: str, g: Grading) -> int:
+        """The number of trials that a test needs in the stage `trials`."""
+        return g.all_trials
+
+    def count_trials(self, test: str, g: Grading) -> TrialCounts:
+        wanted, tally = self.trials_wanted(test, g), self.tally["trials"]
+        first, whole = tally.of(test, g.trials), tally.of(test, wanted)
+        further, further_passed = wanted - g.trials, whole.passed - first.passed
+        return TrialCounts(wanted, wanted - whole.known, whole.passed, further, further_passed, g.scoring.share(whole))
 
     def records(self) -> dict[Stage, dict[Key, Record]]:
         """Read the records of the submission's trials. The first record of a trial counts."""

@@ -36,7 +36,8 @@ from labrun.sanitize import shown
 Stage = Literal["trials", "hunt", "isolated"]
 """The stages of a grading: "trials", and "hunt" (labrun.hunt) for each part with a passed test.
 
-Earlier releases ran the trials in the submission's process, and confirmed them in a stage "isolated".
+Earlier releases ran the trials in the submission's process, and confirmed them in a stage "isolated"
+(labgrade.store.old_releases).
 """
 
 MAX_READ = 16_000_000  # bytes of a file that is kept, and of a line; longer lines are not accepted
@@ -190,9 +191,6 @@ class Run:
 
 def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
     """Return a record with only those fields and texts that the grader accepts: the submission may have forged it."""
-    if plan.forgives and record.cause == "paper":  # the cause of a trial that passed the lab's own checks
-        broken_rules = tuple(f"the paper forbids this: {message}" for message in record.broken)
-        record = record.changed(outcome="passed", log=None, causes=(), warnings=(*record.warnings, *broken_rules))
     failed = not record.passed
     return record.changed(
         nodeid="",  # like the lines and the journal, it is not needed here

@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import zipfile
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -223,15 +224,15 @@ def test_trials_in_real_time_fit_into_the_limits_of_the_container(
     (tmp_path / "submission").mkdir()
     used = []
 
-    def begin(submissions: object, grading: Grading, out: Path) -> MagicMock:
+    def begin(folder: object, submissions: object, grading: Grading, tests: object) -> nullcontext[MagicMock]:
         def run(engine: Runner, *how: Any) -> None:
             used.append(how[-1] - 7)  # the time at which the trials must end
             used.append(engine.max_blocks("trials", 0) * grading.memory_in_all)
             raise GradingError("this is enough")
 
-        return MagicMock(processes=MagicMock(grading=grading), run=run)
+        return nullcontext(MagicMock(processes=MagicMock(grading=grading), run=run))
 
-    monkeypatch.setattr(autograder, "Batch", begin)
+    monkeypatch.setattr(autograder, "open_batch", begin)
     monkeypatch.setattr(autograder, "collect", lambda grading: ["TestInitialElection2A"])
     monkeypatch.setattr(autograder, "time", SimpleNamespace(monotonic=lambda: 7))
     assert autograder.main(tmp_path) == 0

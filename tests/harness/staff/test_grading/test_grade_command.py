@@ -21,8 +21,8 @@ from labgrade.__main__ import main
 from labgrade.base.policy import Kind
 from labgrade.base.scratch import scratch_folder
 from labgrade.running import batch
-from labgrade.running.batch import Counts
 from labgrade.running.progress import Progress
+from labgrade.store.graded_class import Counts
 from labgrade.worker.run_folder import Run
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Record

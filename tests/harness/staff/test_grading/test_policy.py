@@ -17,6 +17,7 @@ from labgrade.base.policy import Grading, Mode, in_words, parts_in_words, read
 from labgrade.base.selection import collect
 from labgrade.running import batch
 from labgrade.running.batch import Batch
+from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrun.record import Record
@@ -223,9 +224,9 @@ def test_share_of_points_is_computed_from_records(
 def test_real_time_trials_of_one_submission_run_in_parallel(
     tmp_path: Path, submissions: int, blocks: list[int]
 ) -> None:
-    run = Batch([], Grading(trials=1, mode="real"), tmp_path)
-    run.tests = ["TestX2A", "TestY2A"]
-    run.graded = [Graded(Submission(tmp_path, str(k)), tmp_path) for k in range(submissions)]
+    graded = {name: Graded(Submission(tmp_path, name), tmp_path) for name in map(str, range(submissions))}
+    grading = Grading(trials=1, mode="real", sandbox="none")
+    run = Batch(GradedClass(tmp_path, grading, ["TestX2A", "TestY2A"], graded), list(graded))
     assert [len(block.trials) for block in run._blocks("trials")] == blocks
 
 

@@ -1,0 +1,104 @@
+"""A class in its grades folder: the policy, the class list, and each submission with its students and its results."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.base.policy import Grading
+from labgrade.store.grades_folder import (
+    GradesFolder,
+    disk_errors,
+    read_grading,
+    read_results,
+    read_settings,
+    read_submissions,
+    store_submission,
+)
+from labgrade.store.trial_results import STAGES, Graded
+from labgrade.students.matching import Matches, match
+from labgrade.students.roster import Roster
+from labgrade.submissions.submission import Submission
+from labgrade.worker.run_folder import Key, Stage
+from labrun.parts import PARTS, part_of
+
+
+class Counts(NamedTuple):
+    """The progress of a grading, in trials."""
+
+    done: int  # trials with a record
+    passed: int
+    total: int  # all trials; it may grow, because hunts are added when a submission has earned points
+
+
+@dataclass
+class GradedClass:
+    """The submissions that have results in the folder `out`. labgrade.running.batch runs their missing trials."""
+
+    out: Path
+    grading: Grading
+    tests: list[str]  # in pytest's order
+    submissions: dict[str, Graded]  # by name, and sorted by it; without the removed ones
+    roster: Roster | None = None
+    news: list[str] = field(default_factory=list)  # changes that a person should know about
+    out_of_time: bool = False  # whether there was no time for some trials
+    matches: Matches = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.matches = match([graded.submission for graded in self], self.roster)
+
+    def __iter__(self) -> Iterator[Graded]:
+        return iter(self.submissions.values())
+
+    def update(self, submission: Submission) -> None:
+        """Store new facts about a submission. Its students stay the same. Raises GradingError."""
+        graded = self.submissions[submission.name]
+        if submission != graded.submission:
+            graded.submission = submission
+            with disk_errors(self.out):
+                store_submission(self.out, submission)
+
+    def missing_trials(self, graded: Graded, stage: Stage) -> list[Key]:
+        """The trials of a stage that have no record: first trial 0 of each test, then trial 1 of each, and so on."""
+        if graded.trouble:
+            return []
+        g = self.grading
+        if stage == "hunt":  # once in each part where it could cost points
+            parts = {part_of(test) for test in self.tests if g.hunt and graded.count_trials(test, g).share > 0}
+            wanted = {f"TestHunt{part}": 1 for part in PARTS if part in parts}
+        else:
+            wanted = {test: graded.trials_wanted(test, g) for test in self.tests}
+        keys = (Key(test, k) for k in range(max(wanted.values(), default=0)) for test in wanted if k < wanted[test])
+        return [key for key in keys if key not in graded.tally[stage]]
+
+    def counts(self, chosen: Sequence[Graded]) -> Counts:
+        """The progress of some submissions."""
+        outcomes = [outcome for one in chosen for tally in one.tally.values() for outcome in list(tally.values())]
+        missing = sum(len(self.missing_trials(one, stage)) for one in chosen for stage in STAGES)
+        return Counts(len(outcomes), len(outcomes) - outcomes.count("failed"), len(outcomes) + missing)
+
+
+@contextlib.contextmanager
+def open_class(
+    folder: GradesFolder,
+    grading: Grading,
+    tests: Sequence[str],
+    roster: Roster | None = None,
+    submissions: Sequence[Submission] = (),
+) -> Iterator[GradedClass]:
+    """Lock a grades folder, add or renew `submissions` in it, and count its trials. Raises GradingError."""
+    with contextlib.closing(folder):
+        with disk_errors(folder.out):
+            everybody = folder.begin(submissions, grading, tests)
+        by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
+        yield GradedClass(folder.out, grading, list(tests), by_name, roster, folder.news)
+
+
+def peek_at_class(out: Path) -> GradedClass:
+    """Read a class without locking or changing its folder, in which a grading may run. Raises GradingError."""
+    settings, (grading, tests) = read_settings(out), read_grading(out)
+    submissions = {name: read_results(out, s, settings) for name, s in read_submissions(out).items() if not s.removed}
+    return GradedClass(out, grading, tests, submissions)

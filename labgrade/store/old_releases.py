@@ -1,0 +1,121 @@
+"""The grades folders of earlier releases, and how they differ from today's.
+
+The first release judged in another way, and stored only the grades. They can be shown and returned. If such a grading
+goes on, its files move aside, and all submissions are graded again.
+
+The second release ran the policy's `trials` in the submission's own process, where they could be forged. Only the
+`confirm` trials were isolated, in a stage of their own, and gave the points. Its records stay when such a grading goes
+on. The missing trials run isolated, so they also confirm the others; further ones run if there are still too few.
+
+`settings` is always the content of `grading.json`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from labgrade.base.policy import Grading, Mode
+from labgrade.store.trial_results import Graded, Tally, TrialCounts
+from labgrade.submissions.submission import Submission
+from labgrade.worker.run_folder import MAX_TEXTS, Key, Plan, Run
+from labrun.record import Record
+from labrun.scoring import Counted
+from labrun.trials_table import counted
+
+FORMER_TIMEOUTS: dict[Mode, float] = {"sim": 30.0, "race": 120.0}
+
+
+def is_first_release(settings: dict[str, Any]) -> bool:
+    return "settings" in settings
+
+
+def first_release_files(out: Path, settings: dict[str, Any]) -> list[Path]:
+    """The files and folders that the first release has written into `out`."""
+    names = ("grading.json", "grades.csv", "grades.json", *settings.get("submissions", ()))
+    return [out / name for name in names if (out / name).exists()]
+
+
+def first_release_status(out: Path, settings: dict[str, Any]) -> list[str]:
+    """The lines that the command `status` prints."""
+    g, names, is_done = settings["settings"], settings["submissions"], (out / "grades.json").exists()
+    return [
+        f"{out}: part {g['parts']}, {g['trials']} trials from seed {g['seed']} on, {g['mode']}, by an older release",
+        f"{counted(len(names), 'submission')}, {'all done' if is_done else 'not finished'}: {', '.join(names)}",
+        "`explain` shows the grades" if is_done else "the same `grade` command grades them again",
+    ]
+
+
+def fixed_settings(settings: dict[str, Any], grading: Grading) -> dict[str, Any]:
+    """The settings to compare with Grading.fixed_settings. A former default timeout stands for today's default."""
+    has_former_default = not grading.timeout and settings.get("limit") == FORMER_TIMEOUTS.get(grading.mode)
+    return settings | {"limit": grading.limit} if has_former_default else settings
+
+
+def stored_seed(settings: dict[str, Any]) -> int:
+    """The seed of a grading. Raises KeyError."""
+    return int((settings["settings"] if is_first_release(settings) else settings)["seed"])
+
+
+def settings_to_keep(settings: dict[str, Any]) -> dict[str, Any]:
+    """The entries that a rewritten `grading.json` needs, so that old records still count as they did."""
+    return {"former_confirm": _former_confirm(settings)}
+
+
+def _former_confirm(settings: dict[str, Any]) -> int:
+    return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
+
+
+def results_of(submission: Submission, folder: Path, settings: dict[str, Any]) -> Graded:
+    """Make an empty Graded that reads and counts the runs in `folder` in the way of the release that began them."""
+    plans = filter(None, (Run(run).plan() for run in (folder / "runs").glob("*")))
+    if any(plan.isolated is None or plan.forgives for plan in plans):
+        return _GradedEarlier(submission, folder, former_confirm=_former_confirm(settings))
+    return Graded(submission, folder)
+
+
+@dataclass
+class _GradedEarlier(Graded):
+    """A submission with runs of an earlier release."""
+
+    former_confirm: int = 0  # isolated trials of each test that the second release wanted
+    unconfirmed: set[Key] = field(default_factory=set)  # trials that it ran without isolation
+
+    def _read(self) -> Iterator[tuple[Plan, Record]]:
+        for plan, record in super()._read():
+            yield plan, _forgiven(record) if plan.forgives and record.cause == "paper" else record
+
+    def read_runs(self) -> None:
+        for plan, record in self._read():
+            is_new = self.add(plan.stage, record)
+            if is_new and plan.stage == "trials" and plan.isolated is None and record.cause != "load":
+                self.unconfirmed.add(Key(record.test, record.trial))
+
+    def trials_wanted(self, test: str, g: Grading) -> int:
+        if not self.unconfirmed:
+            return g.all_trials
+        keys = [key for key in self.unconfirmed if key.test == test and key.trial < g.trials]
+        failed = sum(self.tally["trials"][key] == "failed" for key in keys)
+        is_lost = failed > 0 if g.rule == "all" else failed == g.trials
+        isolated = self.tally["isolated"].of(test).known + g.trials - len(keys)
+        return g.trials + (0 if is_lost else max(0, max(g.confirm, self.former_confirm) - isolated))
+
+    def count_trials(self, test: str, g: Grading) -> TrialCounts:
+        wanted, missing, passed, further, further_passed, share = super().count_trials(test, g)
+        tally, former = self.tally["trials"], self.tally["isolated"].of(test)
+        if self.unconfirmed:
+            keys = [key for trial in range(wanted) if (key := Key(test, trial)) not in self.unconfirmed]
+            new = Tally({key: tally[key] for key in keys if key in tally}).of(test)
+            isolated = Counted(former.known + new.known, former.passed + new.passed, former.warned or new.warned)
+            scoring = replace(g.scoring, trials=g.trials, confirm=former.known + len(keys))
+            share = scoring.share(tally.of(test, g.trials), isolated)
+        wanted, further = wanted + former.known, further + former.known
+        return TrialCounts(wanted, missing, passed + former.passed, further, further_passed + former.passed, share)
+
+
+def _forgiven(record: Record) -> Record:
+    """Turn a broken rule of the paper into a warning. Earlier releases ran `--paper` for the policy's "warn", too."""
+    warnings = (*record.warnings, *(f"the paper forbids this: {message}" for message in record.broken))[:MAX_TEXTS]
+    return record.changed(outcome="passed", cause="", message="", log=None, causes=(), warnings=warnings)
