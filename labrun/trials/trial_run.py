@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from labrun import HARNESS, SERVICE_HARNESS
 from labrun.solution.locate import Solution
@@ -22,6 +22,9 @@ from labsim.race.report import Race
 from labwatch import Journal
 from labwatch.source.lines import CallSite
 from raft.config import Config, Observer, Trial
+
+if TYPE_CHECKING:
+    from labwatch.state.recording import Part, Recording
 
 __tracebackhide__ = True
 
@@ -71,6 +74,7 @@ class TrialRun(ABC):
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
     journal_error: str = field(default="", init=False)  # why the journal is missing
+    recording: Recording | None = field(default=None, init=False)  # the changes of fields, if they were recorded
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     findings: Findings = field(default_factory=Findings, init=False)
 
@@ -109,6 +113,10 @@ class TrialRun(ABC):
     def record_journal(self, test: LabTest, failure: Exception) -> None:  # noqa: B027 - only some trials can repeat
         """Repeat a trial that has ended with `failure` and without a journal, if the seed gives the same run."""
 
+    def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
+        """Return the function that the harness calls for the solution's Make, StartKVServer or MakeClerk."""
+        return make
+
     def _make_trial(
         self,
         load: Callable[[Solution], ModuleType],
@@ -118,9 +126,9 @@ class TrialRun(ABC):
         virtual: bool = False,
     ) -> Any:
         """Load the solution with `load`, and return a Trial of the harness for it."""
-        make = load(self.solution).Make
+        make = self._maker("raft", load(self.solution).Make)
         if self.service is None:
             return import_module("raft.config").Trial(make, self.streams, out, observer)
         service = load(self.service)
-        start, clerk = service.StartKVServer, service.MakeClerk
+        start, clerk = self._maker("service", service.StartKVServer), self._maker("clerk", service.MakeClerk)
         return import_module("kvraft.config").Trial(make, start, clerk, self.streams, out, observer, virtual)

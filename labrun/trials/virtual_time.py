@@ -15,11 +15,11 @@ import subprocess
 import sys
 import traceback
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from types import FrameType, TracebackType
-from typing import Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun import HOME, LAB
 from labrun.solution.load import importable
@@ -47,11 +47,23 @@ from labsim.race.report import group_by_line
 from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
+from labwatch import Journal
 from raft._harness.thread_report import describe_hang, describe_thread, list_threads
 from raft._harness.threads import ThreadFacts
 from raft.config import TIME_LIMIT, Config, LabFailure
 
+if TYPE_CHECKING:
+    from labrun.trials.trial_recorder import TrialRecorder
+    from labwatch.state.recording import Part
+
 __tracebackhide__ = True
+
+
+class Window(NamedTuple):
+    """A part of a trial, in seconds since its beginning. The default is the whole trial."""
+
+    since: float = 0.0
+    until: float | None = None
 
 
 @dataclass(eq=False)
@@ -59,17 +71,41 @@ class VirtualTrial(WorldTrial):
     """A trial in virtual time."""
 
     sim_check: bool = field(default=False, kw_only=True)  # run the trial again in a second process, and compare
+    window: Window | None = field(default=None, kw_only=True)  # the time in which to record changes of fields
 
+    _recorder: TrialRecorder | None = field(default=None, init=False)
     events: list[Event] = field(default_factory=list, init=False)
     _threads: Sequence[ThreadFacts] = field(default=(), init=False)  # at the moment when the world failed
 
     def execute(self, test: LabTest) -> None:
         try:
-            self.simulate(test, trace=self.sim_check)
+            with self._recorded():
+                self.simulate(test, trace=self.sim_check)
         except Exception:
             self._check_repeatable(test)
             raise
         self._check_repeatable(test)
+
+    @contextmanager
+    def _recorded(self) -> Iterator[None]:
+        """With a `window`, record the changes of fields, and keep the journal that they refer to."""
+        if self.window is None:
+            yield
+            return
+        from labrun.trials.trial_recorder import TrialRecorder  # takes time, and passing trials do without
+
+        self.keep_journal = True
+        self._recorder = recorder = TrialRecorder(Watched(self.solution, self.file, self.service), *self.window)
+        try:
+            yield
+        finally:
+            self.recording, self._recorder = recorder.finish(sys.exception()), None
+
+    def _new_journal(self, world: World) -> Journal:
+        return self._recorder.begin(world) if self._recorder else super()._new_journal(world)
+
+    def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
+        return self._recorder.following(part, make) if self._recorder else make
 
     def simulate(self, test: LabTest, *, trace: bool) -> None:
         """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""
@@ -90,6 +126,7 @@ class VirtualTrial(WorldTrial):
             describe=server_of,
             report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
+            compiler=self._recorder.compile if self._recorder else None,
         )
         world.scheduler.on_busy = self._note_busy_loop
 
@@ -159,7 +196,7 @@ class VirtualTrial(WorldTrial):
         if not self.sim_check:
             return
         trial = pickle.dumps(
-            (replace(self, out=print, paper=False, keep_journal=False), replace(test, function=None))
+            (replace(self, out=print, paper=False, keep_journal=False, window=None), replace(test, function=None))
         ).hex()
         environment = os.environ | {
             "PYTHONHASHSEED": "1" if os.environ.get("PYTHONHASHSEED") == "0" else "0",

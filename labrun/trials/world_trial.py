@@ -40,10 +40,13 @@ class WorldTrial(TrialRun):
         """Create the journal, if it is kept or if the paper's rules need it."""
         if not (self.keep_journal or self.paper):
             return None
-        journal = Journal(world.now, RING if self.keep_journal else 0)
+        journal = self._new_journal(world)
         self.journal = journal if self.keep_journal else None
         self.rules = RuleCheck.live(journal, self.test, virtual=self.virtual) if self.paper else None
         return journal
+
+    def _new_journal(self, world: World) -> Journal:
+        return Journal(world.now, RING if self.keep_journal else 0)
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
         """Load the test function into the world."""

@@ -52,6 +52,8 @@ def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
 
     def is_call(frame: FrameType) -> bool:
         back = frame.f_back
+        if back is not None and back.f_globals.get("__name__") == "labwatch.state.recorder":  # it wraps Make
+            back = back.f_back
         if back is None or back.f_code.co_filename not in callers:
             return False
         file = frame.f_code.co_filename

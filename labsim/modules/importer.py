@@ -48,6 +48,9 @@ _real_import = builtins.__import__
 _real_path = functools.lru_cache(maxsize=256)(os.path.realpath)
 _find_once = functools.lru_cache(maxsize=256)(PathFinder.find_spec)  # for shared modules, which stay where they are
 
+Compiler = Callable[[ModuleType, str, bool], CodeType | None]
+"""Returns a module's code, given its path and whether the race detector watches it; None for the usual code."""
+
 
 class Importer:
     """The modules of one world."""
@@ -59,6 +62,7 @@ class Importer:
         moved: Mapping[str, str],
         shims: Shims,
         detector: Detector | None,
+        compiler: Compiler | None = None,
     ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self._set_fresh(fresh)
@@ -73,6 +77,7 @@ class Importer:
         if hasattr(builtins, "__lazy_import__"):  # from Python 3.15 on
             self._builtins["__lazy_import__"] = self._lazy_import
         self._detector = detector
+        self._compiler = compiler
         self._moved = moved
         self._shared_modules = SharedModules(stateless)
 
@@ -281,7 +286,8 @@ class Importer:
             self._publish(name, module, spec)
         try:
             if spec.origin is not None:
-                exec(_code(name, spec.origin, watched), module.__dict__)
+                code = self._compiler(module, spec.origin, watched) if self._compiler and public else None
+                exec(code or _code(name, spec.origin, watched), module.__dict__)
             if name in self._patches:
                 self._patches[name](module)
         except BaseException:

@@ -69,9 +69,13 @@ _METHODS_THAT_READ_ARGUMENTS = {
 def instrument(path: str) -> CodeType:
     """Compile a file with the calls added. It needs the hooks as builtins, and the global variable MODULE."""
     tree = ast.parse(Path(path).read_bytes(), path)
+    instrument_tree(tree)
+    return compile(tree, path, "exec", dont_inherit=True)
+
+
+def instrument_tree(tree: ast.Module) -> None:
     _Instrumenter(tree).instrument(tree)
     ast.fix_missing_locations(tree)
-    return compile(tree, path, "exec", dont_inherit=True)
 
 
 def _imports(tree: ast.Module) -> dict[str, str]:

@@ -1,0 +1,166 @@
+"""Read a solution's objects without running its code: no property, `__iter__`, `__eq__`, `__hash__` or `__repr__`."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from enum import Enum
+from types import GetSetDescriptorType, MemberDescriptorType, SimpleNamespace
+from typing import Any, Literal
+
+from labwatch.state.values import PRESENT, Members, Object, Opaque, Value, value_text
+
+Shape = Literal["plain", "list", "dict", "set", "object", "opaque"]
+
+MAX_DEPTH = 6  # of values inside each other
+MAX_KEYS = 1000  # of a dict or set whose contents are recorded: each change compares all of them
+
+PLAIN = (type(None), bool, int, float, str, bytes)
+_CONTAINERS: dict[type, Shape] = {
+    list: "list", deque: "list", tuple: "list", dict: "dict", set: "set", frozenset: "set",
+}  # fmt: skip
+
+
+class Inspector:
+    """Reads values. `is_own` tells whether the module with a given name belongs to the solution."""
+
+    def __init__(self, is_own: Callable[[str], bool]) -> None:
+        self._is_own = is_own
+        self._classes: dict[int, _Class] = {}  # by id, because a metaclass may define `__hash__`
+
+    def _class_of(self, value: object) -> _Class:
+        cls = type(value)
+        return self._classes.get(id(cls)) or self._classes.setdefault(id(cls), _Class(cls, self._is_own))
+
+    def shape(self, value: object) -> Shape:
+        cls = self._class_of(value)
+        if cls.shape in ("dict", "set") and cls.container.__len__(value) > MAX_KEYS:
+            return "opaque"
+        return cls.shape
+
+    def items(self, value: object, start: int = 0) -> list[Any]:
+        """Return the items of a list from an index on, or the members of a set."""
+        container = self._class_of(value).container
+        if container is list:
+            return list.__getitem__(value, slice(start, None))  # type: ignore[call-overload,no-any-return]
+        return list(container.__iter__(value))[start:]
+
+    def pairs(self, value: Any) -> list[tuple[Any, Any]]:
+        """Return the keys and values of a dict, or each member of a set with None."""
+        if self._class_of(value).shape == "dict":
+            return list(dict.items(value))
+        return [(member, None) for member in self.items(value)]
+
+    def attributes(self, value: object) -> dict[str, Any]:
+        """Return an object's attributes, and the lists, dicts and sets that it inherits from the solution's classes."""
+        cls = self._class_of(value)
+        if not (cls.slots or cls.shared):
+            return cls.dict_of(value)
+        found = dict(cls.shared)
+        for name, slot in cls.slots.items():
+            try:
+                found[name] = slot(value)
+            except AttributeError:  # not set yet
+                continue
+        return found | cls.dict_of(value)
+
+    def leaf(self, value: Any) -> Value:
+        """Copy a value without its contents."""
+        cls = self._class_of(value)
+        if cls.shape == "plain":
+            return value  # type: ignore[no-any-return]
+        if cls.is_enum:
+            return Opaque(f"{cls.name}.{cls.dict_of(value).get('_name_')}")
+        if cls.shape in ("dict", "set") and self.shape(value) == "opaque":
+            return Opaque(f"<{cls.name} of more than {MAX_KEYS} items>")
+        return Opaque(f"<{cls.name}>")
+
+    def key(self, value: object) -> Any:
+        """Copy a key of a dict, or a member of a set. The result is hashable, and differs for different keys."""
+        cls = self._class_of(value)
+        if cls.container is tuple:
+            return tuple(map(self.key, self.items(value)))
+        if cls.shape == "plain" or cls.is_enum:
+            return self.leaf(value)
+        return _ObjectKey(value_text(self.copy(value, 2)), id(value))
+
+    def copy(self, value: object, depth: int = MAX_DEPTH) -> Value:
+        """Copy a value with its contents, down to a depth."""
+        match self.shape(value) if depth else "opaque":
+            case "list":
+                return tuple(self.copy(item, depth - 1) for item in self.items(value))
+            case "dict":
+                return {self.key(key): self.copy(part, depth - 1) for key, part in self.pairs(value)}
+            case "set":
+                return Members.fromkeys(map(self.key, self.items(value)), PRESENT)
+            case "object":
+                fields = self.attributes(value).items()
+                return Object(self.name(value), {name: self.copy(part, depth - 1) for name, part in fields})
+        return self.leaf(value)
+
+    def name(self, value: object) -> str:
+        """The name of a value's class."""
+        return self._class_of(value).name
+
+
+class _ObjectKey(Opaque):
+    """An object as a key. Two objects that look the same are different keys."""
+
+    __slots__ = ("_identity",)
+    _identity: int
+
+    def __init__(self, text: str, identity: int) -> None:
+        super().__init__(text)
+        object.__setattr__(self, "_identity", identity)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _ObjectKey) and other._identity == self._identity
+
+    def __hash__(self) -> int:
+        return self._identity
+
+
+class _Class:
+    """How to read the instances of a class."""
+
+    def __init__(self, cls: type, is_own: Callable[[str], bool]) -> None:
+        self._cls = cls  # so that no other class gets its id
+        bases: tuple[type, ...] = type.__dict__["__mro__"].__get__(cls)
+        namespaces = [type.__dict__["__dict__"].__get__(base) for base in bases]
+        modules = [module if type(module := names.get("__module__")) is str else "" for names in namespaces]
+        own = [names for names, module in zip(namespaces, modules, strict=True) if is_own(module)]
+
+        self.name: str = type.__dict__["__name__"].__get__(cls)
+        self.is_enum = any(base is Enum for base in bases)
+        self.container: Any = next((known for base in bases for known in _CONTAINERS if base is known), None)
+        self.shared = {
+            name: value
+            for names in reversed(own)
+            for name, value in names.items()
+            if not name.startswith("__") and any(type(value) is kind for kind in (list, dict, set, deque))
+        }
+        self.slots: dict[str, Callable[[object], Any]] = {
+            name: value.__get__
+            for names in namespaces[:-1]
+            for name, value in names.items()
+            if type(value) is MemberDescriptorType and not name.startswith("__")
+        }
+        descriptors = (names.get("__dict__") for names in namespaces)
+        found = next((d for d in descriptors if type(d) in (GetSetDescriptorType, MemberDescriptorType)), None)
+        self.dict_of: Callable[[object], dict[str, Any]] = found.__get__ if found else lambda _: {}
+
+        is_data = bool(own) or cls is SimpleNamespace or any("__dataclass_fields__" in names for names in namespaces)
+        self.shape: Shape = "opaque"
+        if any(cls is plain for plain in PLAIN):
+            self.shape = "plain"
+        elif self.container is tuple and (names := next((n["_fields"] for n in namespaces if "_fields" in n), None)):
+            self.shape = "object"  # a named tuple
+            self.slots, self.shared = {name: _item_getter(n) for n, name in enumerate(names)}, {}
+        elif self.container is not None:
+            self.shape = _CONTAINERS[self.container]
+        elif is_data and not self.is_enum and {"threading", "queue"}.isdisjoint(modules):
+            self.shape = "object"
+
+
+def _item_getter(index: int) -> Callable[[Any], Any]:
+    return lambda items: tuple.__getitem__(items, index)

@@ -1,0 +1,170 @@
+"""Instrument a solution for a Recorder: add a call after everything that may change an object.
+
+    self.term = t             self.term = t; _wrote(self, "term")
+    self.log[i] = e           (x := self.log)[i] = e; _changed(x); del x
+    self.log.append(e)        _called(x := self.log, "append", x.append(e), x := None)
+    heappush(self.due, t)     _called(x := self.due, "heappush", heappush(x, t), x := None)
+    with self.mu: BODY        with self.mu:
+                                  try: BODY
+                                  except Exception: _raised(); raise
+
+Each expression is still evaluated once, in the same order, and no hook is a scheduling point. So the seed gives the
+same run. A trace function would be several times as slow, and would displace those of debuggers and coverage.
+
+The tree may already be instrumented for race detection (labsim.race.instrument).
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from typing import Any, TypeVar
+
+PREFIX = "_labsim_state_"  # of all added names. The race detector hides names with `_labsim_` from `locals()`
+
+_CHANGING_METHODS = {
+    "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
+    "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove", "reverse", "rotate", "setdefault",
+    "sort", "subtract", "symmetric_difference_update", "update",
+}  # fmt: skip
+_CHANGING_FUNCTIONS = {  # of their first argument
+    "delattr", "heapify", "heappop", "heappush", "heappushpop", "heapreplace", "insort", "insort_left", "insort_right",
+    "setattr", "shuffle", "_labsim_delattr", "_labsim_setattr",
+}  # fmt: skip
+_RACE_DETECTORS_CALL = "_labsim_call"  # `_labsim_call(x, "append", e)` stands for `x.append(e)`
+
+N = TypeVar("N", ast.stmt, ast.expr)
+
+
+def add_hooks(tree: ast.Module) -> None:
+    """Instrument the functions of a module. It then needs the hooks as global variables, with PREFIX."""
+    _Instrumenter().visit(tree)
+    ast.fix_missing_locations(tree)
+
+
+class _Instrumenter(ast.NodeTransformer):
+    def __init__(self) -> None:
+        self._in_function = False  # and at a place where Python allows `:=`
+        self._class = ""  # the innermost one around the current node
+        self._names = 0  # how many have been added
+
+    def _visit_inside(self, node: ast.AST, *, in_function: bool) -> None:
+        outer, self._in_function = self._in_function, in_function
+        self.generic_visit(node)
+        self._in_function = outer
+
+    def visit_ClassDef(self, node: ast.ClassDef) -> ast.AST:
+        outer, self._class = self._class, node.name
+        self._visit_inside(node, in_function=False)
+        self._class = outer
+        return node
+
+    def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
+        body = ast.Module(node.body, [])
+        self._visit_inside(body, in_function=True)
+        docstring = int(ast.get_docstring(node) is not None)
+        node.body = body.body[:docstring] + _reporting_exceptions(body.body[docstring:])
+        return node
+
+    def visit_Lambda(self, node: ast.Lambda) -> ast.AST:
+        outer, self._in_function = self._in_function, True
+        node.body = self.visit(node.body)
+        self._in_function = outer
+        return node
+
+    def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
+        node.ifs = [self.visit(condition) for condition in node.ifs]  # Python forbids `:=` anywhere in `node.iter`
+        return node
+
+    def visit_With(self, node: ast.With | ast.Try) -> ast.AST:
+        """Report an exception before the block releases its lock, and other threads change the fields."""
+        self.generic_visit(node)
+        if self._in_function and (isinstance(node, ast.With) or node.finalbody):
+            node.body = _reporting_exceptions(node.body)
+        return node
+
+    visit_Try = visit_With
+
+    def visit_Assign(self, node: ast.Assign | ast.AugAssign | ast.AnnAssign | ast.Delete) -> Any:
+        if not self._in_function or (isinstance(node, ast.AnnAssign) and node.value is None):
+            return node
+        if isinstance(node, ast.AnnAssign):  # the annotation must stay as it is
+            node.target, node.value = self.visit(node.target), node.value and self.visit(node.value)
+        else:
+            self.generic_visit(node)
+        after: list[ast.stmt] = []
+        for target in _single_targets(node.targets if isinstance(node, ast.Assign | ast.Delete) else [node.target]):
+            if isinstance(target, ast.Attribute | ast.Subscript):
+                after += self._report_store(target, in_place=isinstance(node, ast.AugAssign))
+            elif isinstance(node, ast.AugAssign) and isinstance(target, ast.Name):  # `log += [e]` changes a list
+                after.append(ast.Expr(_hook("changed", _load(target.id))))
+        return [node, *(_at(statement, node) for statement in after)]
+
+    visit_AugAssign = visit_AnnAssign = visit_Delete = visit_Assign
+
+    def _report_store(self, target: ast.Attribute | ast.Subscript, *, in_place: bool) -> list[ast.stmt]:
+        """Give the target's object a name, and return the statements that report its change."""
+        name = self._new_name()
+        target.value = ast.copy_location(_assign(name, target.value), target.value)
+        if isinstance(target, ast.Subscript):
+            hook = _hook("changed", _load(name), ast.Constant(in_place))
+        else:
+            is_private = target.attr.startswith("__") and not target.attr.endswith("__") and self._class
+            attribute = f"_{self._class.lstrip('_')}{target.attr}" if is_private else target.attr
+            hook = _hook("wrote", _load(name), ast.Constant(attribute))
+        return [ast.Expr(hook), ast.Delete([ast.Name(name, ast.Del())])]
+
+    def visit_Call(self, node: ast.Call) -> ast.AST:
+        self.generic_visit(node)
+        if not self._in_function:
+            return node
+        called = node.func.attr if isinstance(node.func, ast.Attribute) else getattr(node.func, "id", "")
+        name = self._new_name()
+        if isinstance(node.func, ast.Attribute) and called in _CHANGING_METHODS:
+            changed, node.func.value = node.func.value, ast.copy_location(_load(name), node.func.value)
+        elif called == _RACE_DETECTORS_CALL and (method := ast.literal_eval(node.args[1])) in _CHANGING_METHODS:
+            called, changed, node.args[0] = method, node.args[0], _load(name)
+        elif called in _CHANGING_FUNCTIONS and node.args and not isinstance(node.args[0], ast.Starred):
+            changed, node.args[0] = node.args[0], _load(name)
+        else:
+            return node
+        hook = _hook("called", _assign(name, changed), ast.Constant(called), node, _assign(name, ast.Constant(None)))
+        return _at(hook, node)
+
+    def _new_name(self) -> str:
+        self._names += 1
+        return f"{PREFIX}{self._names}"
+
+
+def _single_targets(targets: list[ast.expr]) -> Iterator[ast.expr]:
+    for target in targets:
+        if isinstance(target, ast.Tuple | ast.List):
+            yield from _single_targets(target.elts)
+        else:
+            yield target.value if isinstance(target, ast.Starred) else target
+
+
+def _reporting_exceptions(body: list[ast.stmt]) -> list[ast.stmt]:
+    if not body:
+        return body
+    handler = ast.ExceptHandler(_load(f"{PREFIX}Exception"), None, [ast.Expr(_hook("raised")), ast.Raise()])
+    return [_at(ast.Try(body, [handler], [], []), body[0])]
+
+
+def _at(node: N, place: ast.stmt | ast.expr) -> N:
+    """Put an added node on the first line of another node."""
+    node.lineno = node.end_lineno = place.lineno
+    node.col_offset = node.end_col_offset = place.col_offset
+    return node
+
+
+def _load(name: str) -> ast.Name:
+    return ast.Name(name, ast.Load())
+
+
+def _assign(name: str, value: ast.expr) -> ast.expr:
+    return ast.NamedExpr(ast.Name(name, ast.Store()), value)
+
+
+def _hook(name: str, *arguments: ast.expr) -> ast.Call:
+    return ast.Call(_load(PREFIX + name), list(arguments), [])

@@ -1,0 +1,276 @@
+"""Record the changes in the servers' fields while a trial runs in virtual time.
+
+    recorder = Recorder(since, until)
+    journal = recorder.start(clock, current_thread)
+    add_hooks(tree); recorder.prepare(module)           # for each module of the solution, before it is executed
+    Trial(recorder.following("raft", Make), seed, out, journal) ...
+    recording = recorder.finish(error)
+
+The recorder runs in the solution's threads, of which only one runs at a time. It takes no lock of the world.
+"""
+
+from __future__ import annotations
+
+import functools
+import math
+import os
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator
+from types import FrameType, ModuleType
+from typing import Any, TypeVar, cast
+
+from labwatch import journal as j
+from labwatch.source.lines import Line
+from labwatch.state.inspection import Inspector
+from labwatch.state.instrument import PREFIX
+from labwatch.state.recording import Alias, Change, Origin, Owner, Part, Put, Raise, Recording
+from labwatch.state.tracked_objects import Node, Place, TrackedObjects
+from labwatch.state.values import Object, Value
+
+__tracebackhide__ = True
+
+MAX_STACK = 6  # lines of an Origin
+VARIABLE_DEPTH = 3  # of the copies of local variables
+
+_RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
+_EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
+
+F = TypeVar("F", bound=Callable[..., None])
+
+
+def _guarded(method: F) -> F:
+    """Keep an internal error from reaching the solution. The error ends the recording."""
+
+    @functools.wraps(method)
+    def call(recorder: Recorder, *arguments: Any) -> None:
+        try:
+            method(recorder, *arguments)
+        except RecursionError:  # the solution has nearly used up the stack
+            recorder._stop()
+        except Exception as e:
+            recorder.recording.error = e
+            recorder._stop()
+
+    return cast(F, call)
+
+
+class Recorder:
+    """Records one trial, from `since` to `until`, in seconds of the journal."""
+
+    def __init__(self, since: float = 0.0, until: float | None = None) -> None:
+        self.recording = Recording(since, until)
+        self._modules: set[str] = set()  # the solution's, by name
+        self._files: dict[str, str] = {}  # the solution's: their names by their paths
+        self._lines: dict[tuple[int, int], Line] = {}  # by the id of the code and the offset of an instruction
+        self._inspector = Inspector(self._modules.__contains__)
+        self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
+        self._nodes = self._objects.nodes
+        self._starts: Counter[tuple[Part, int]] = Counter()
+        self._running: dict[Owner, object] = {}  # the objects of those that have not crashed
+        self._is_on = since <= 0
+        self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
+        # While an object is made, it is not known yet. So the last write to each attribute of any object is kept.
+        self._making = 0
+        self._first_writes: dict[tuple[int, str], tuple[Line, ...]] = {}
+        self._stack: tuple[Line, ...] | None = None  # replaces the running thread's, for a field's first value
+        self._aliases: dict[tuple[Place, Place], Alias] = {}
+
+    def start(self, clock: Callable[[], float], thread: Callable[[], tuple[str, int]]) -> j.Journal:
+        """Return the journal that must observe the trial. `thread` returns the running thread's name and number."""
+        self._clock, self._thread = clock, thread
+        self._journal = _ReportingJournal(clock, self._on_event)
+        return self._journal
+
+    def prepare(self, module: ModuleType, path: str) -> None:
+        """Give a module of the solution the hooks that labwatch.state.instrument calls."""
+        self._modules.add(module.__name__)
+        self._files[path] = os.path.basename(path)
+        hooks = {"wrote": self._wrote, "changed": self._changed, "called": self._called, "raised": self._raised}
+        vars(module).update({PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()})
+
+    def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
+        """Wrap Make, StartKVServer or MakeClerk, so that the fields of its results are recorded."""
+
+        def make_and_follow(*arguments: Any) -> Any:
+            server = sum(kind == "clerk" for kind, _ in self._starts) if part == "clerk" else arguments[1]
+            self._starts[part, server] += 1
+            owner = Owner(part, server, self._starts[part, server])
+            if part == "raft":
+                self._follow_channel(owner, arguments[3])
+            self._making += 1
+            try:
+                made = self._running[owner] = make(*arguments)
+                if self._is_on:
+                    self._follow(owner, made)
+                return made
+            finally:
+                self._making -= 1
+                if not self._making:
+                    self._first_writes.clear()
+
+        return make_and_follow
+
+    def finish(self, error: BaseException | None) -> Recording:
+        """End the recording. `error` is the exception that has ended the trial."""
+        self._stop()
+        while error is not None and self.recording.raised is None:
+            self.recording.raised = _attributes_of_error(error).get(_RAISE)
+            error = error.__cause__
+        self.recording.aliases = list(self._aliases.values())
+        return self.recording
+
+    # --- beginning and ending ---
+
+    @_guarded
+    def _follow(self, owner: Owner, made: object) -> None:
+        if id(made) in self._nodes:
+            return
+        root = self._objects.add_root(made, owner)
+        for name in list(self._inspector.attributes(made)):
+            self._stack = self._first_writes.get((id(made), name), ())
+            self._objects.compare_attribute(root, name)
+        self._stack = None
+
+    def _unfollow(self, owner: Owner) -> None:
+        root = self._nodes.get(id(self._running.pop(owner)))
+        if root is not None and root.owner == owner:
+            self._objects.remove_root(root)
+
+    def _stop(self) -> None:
+        self._is_on, self._next_switch = False, math.inf
+        self._nodes.clear()
+        self._running.clear()
+
+    @_guarded
+    def _on_event(self, event: j.Event) -> None:
+        if event.time >= self._next_switch and not self._is_on:
+            self._is_on, self._next_switch = True, self.recording.until or math.inf
+            for owner, made in list(self._running.items()):
+                self._follow(owner, made)
+        if event.time > self._next_switch or isinstance(event, j.End):
+            self._stop()
+        elif isinstance(event, j.Crash):
+            for owner in [o for o in self._running if o.server == event.server and o.part != "clerk"]:
+                self._unfollow(owner)
+        elif self._is_on and isinstance(event, _EVENTS_WITH_ORIGIN):
+            self.recording.origins[self._journal.count] = self._origin()
+
+    # --- the hooks. Most calls concern objects that are not tracked, and return at once ---
+
+    def _wrote(self, target: object, name: str) -> None:
+        node = self._nodes.get(id(target))
+        if node is not None:
+            self._compare_attribute(node, name)
+        elif self._making:
+            self._first_writes[id(target), name] = self._origin().stack
+
+    def _changed(self, target: object, parts_too: bool = False) -> None:
+        node = self._nodes.get(id(target))
+        if node is not None and node.shape != "object":  # an object's `__setitem__` has hooks of its own
+            self._compare(node, False, parts_too)
+
+    def _called(self, target: object, function: str, result: Any, _: None) -> Any:
+        node = self._nodes.get(id(target))
+        if node is not None and (node.shape != "object" or function.endswith("attr")):
+            self._compare(node, type(target) is list and function in ("append", "extend"), False)
+        return result
+
+    @_guarded
+    def _compare_attribute(self, node: Node, name: str) -> None:
+        self._objects.compare_attribute(node, name)
+
+    @_guarded
+    def _compare(self, node: Node, appended: bool, parts_too: bool) -> None:
+        self._objects.compare(node, appended=appended, parts_too=parts_too)
+
+    @_guarded
+    def _raised(self) -> None:
+        """Attach the state to the exception that is being handled, unless an inner block has done so."""
+        error = sys.exception()
+        if not self._is_on or error is None or _RAISE in _attributes_of_error(error) or not error.__traceback__:
+            return
+        frames = list(self._frames())
+        lines = list(map(self._line, frames))
+        lines[0] = lines[0]._replace(number=error.__traceback__.tb_lineno)  # the frame has moved on to the hook
+        variables = [{n: v for n, v in frame.f_locals.items() if not n.startswith("_labsim_")} for frame in frames]
+        nodes = (self._nodes.get(id(value)) for names in variables for value in names.values())
+        _attributes_of_error(error)[_RAISE] = Raise(
+            next((node.owner for node in nodes if node is not None and node.owner is not None), None),
+            self._origin()._replace(stack=tuple(lines)),
+            len(self.recording.changes),
+            tuple({name: self._copy_variable(value) for name, value in names.items()} for names in variables),
+            tuple(filter(None, map(self._aliases.get, self._objects.aliases()))),
+        )
+
+    def _copy_variable(self, value: object) -> Value:
+        node = self._nodes.get(id(value))
+        is_server = node is not None and node.owner is not None
+        return self._inspector.leaf(value) if is_server else self._inspector.copy(value, VARIABLE_DEPTH)
+
+    def _follow_channel(self, owner: Owner, channel: Any) -> None:
+        put = channel.put
+
+        def report_and_put(*arguments: Any, **named: Any) -> Any:
+            if self._is_on:
+                self._on_put(owner, arguments[0] if arguments else named.get("msg"))
+            return put(*arguments, **named)
+
+        channel.put = report_and_put
+
+    # --- making the entries of the recording ---
+
+    @_guarded
+    def _on_put(self, owner: Owner, message: object) -> None:
+        copy = self._inspector.copy(message, 1)
+        fields = copy.fields if isinstance(copy, Object) else {}
+        is_snapshot = bool(fields.get("SnapshotValid"))
+        index = fields.get("SnapshotIndex" if is_snapshot else "CommandIndex")
+        self.recording.puts.append(Put(owner, self._origin(), index, is_snapshot))
+
+    def _on_change(self, place: Place, old: Value, new: Value, start: int | None, length: int) -> None:
+        self.recording.changes.append(Change(place[0], self._origin(), place[1], old, new, start, length))
+
+    def _on_alias(self, first: Place, second: Place) -> None:
+        self._aliases[first, second] = Alias(first, second, self._origin())
+
+    def _origin(self) -> Origin:
+        stack = self._stack
+        if stack is None:
+            stack = tuple(map(self._line, self._frames()))
+        return Origin(self._clock() - self._journal.origin, self._journal.count, *self._thread(), stack)
+
+    def _frames(self) -> Iterator[FrameType]:
+        """Yield the running thread's innermost frames in the solution."""
+        frame: FrameType | None = sys._getframe(1)
+        left = MAX_STACK
+        while frame is not None and left:
+            if frame.f_code.co_filename in self._files:
+                left -= 1
+                yield frame
+            frame = frame.f_back
+
+    def _line(self, frame: FrameType) -> Line:
+        code = frame.f_code
+        line = self._lines.get(key := (id(code), frame.f_lasti))
+        if line is None:
+            line = self._lines[key] = Line(self._files[code.co_filename], frame.f_lineno, code.co_name)
+        return line
+
+
+class _ReportingJournal(j.Journal):
+    """A journal that calls `on_event` at once, in the thread of each event."""
+
+    def __init__(self, clock: Callable[[], float], on_event: Callable[[j.Event], None]) -> None:
+        super().__init__(clock, j.RING)
+        self._on_event = on_event
+        self.count = 0  # of the events so far
+
+    def _add(self, kind: type[j.Event], *fields: Any) -> None:
+        super()._add(kind, *fields)
+        self.count += 1
+        self._on_event(self._new[-1] if self._new else self._kept[-1])
+
+
+def _attributes_of_error(error: BaseException) -> dict[str, Any]:
+    return BaseException.__dict__["__dict__"].__get__(error)  # type: ignore[no-any-return]

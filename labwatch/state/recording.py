@@ -1,0 +1,174 @@
+"""What a Recorder has seen in one trial: changes of fields, messages on applyCh, and the origins of events."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any, Literal, NamedTuple
+
+from labwatch.source.lines import Line
+from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
+
+Part = Literal["raft", "service", "clerk"]
+
+
+class Owner(NamedTuple):
+    """An object whose fields are recorded: the result of Make, StartKVServer or MakeClerk."""
+
+    part: Part
+    server: int  # clerks count from 0, in the order in which they were made
+    incarnation: int  # as in the journal
+
+    def __str__(self) -> str:
+        return f"{'server' if self.part == 'raft' else self.part} {self.server}"
+
+
+class Origin(NamedTuple):
+    """When and where the solution did something."""
+
+    time: float  # s, as in the journal
+    event: int  # the number of the journal's last event before it
+    thread: str  # its name
+    ident: int  # the thread's number. A thread that has run one RPC handler may run another one later
+    stack: tuple[Line, ...]  # the solution's lines, innermost first. Empty for a value from before the recording began
+
+    @property
+    def line(self) -> Line | None:
+        return self.stack[0] if self.stack else None
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Change:
+    """A change of one value.
+
+    If `start` is None, `new` replaces `old` at `path`, and either may be ABSENT. Otherwise `path` leads to a list, in
+    which the items `new` replace the items `old` from the index `start` on. A new list in a field that had a list is
+    recorded in this way, too. An owner's first changes give each field its first value.
+    """
+
+    owner: Owner
+    origin: Origin
+    path: Path
+    old: Any
+    new: Any
+    start: int | None = None
+    length: int = 0  # of the list afterwards, if `start` is not None
+
+    @property
+    def time(self) -> float:
+        return self.origin.time
+
+    @property
+    def field(self) -> str:
+        """The owner's attribute in which the change lies."""
+        return str(self.path[0])
+
+    def __str__(self) -> str:
+        """Describe the change without its origin, as in `votedFor: 0 -> -1`."""
+        name = path_text(self.path)
+        if self.start is None:
+            return f"{name}: {value_text(self.old, 32)} -> {value_text(self.new, 32)}"
+        before = self.length - len(self.new) + len(self.old)
+        if before == self.length:
+            where = f"[{self.start}:{self.start + len(self.new)}]" if len(self.new) < before else ""
+            return f"{name}{where}: {value_text(self.old, 32)} -> {value_text(self.new, 32)}"
+        parts = [f"{before} -> {self.length} items"]
+        if self.old:
+            parts.append(f"removes {_positions(self.start, len(self.old))}")
+        if self.new:
+            parts.append(f"adds {_positions(self.start, len(self.new))}")
+        if len(self.new) == 1 and not self.old:
+            parts[-1] += f" = {value_text(self.new[0], 40)}"
+        return f"{name}: {', '.join(parts)}"
+
+
+def _positions(start: int, count: int) -> str:
+    return f"[{start}]" if count == 1 else f"[{start}:{start + count}]"
+
+
+@dataclass(frozen=True, slots=True)
+class Put:
+    """A Raft's call of `applyCh.put`."""
+
+    owner: Owner
+    origin: Origin
+    index: Value  # CommandIndex, or SnapshotIndex
+    is_snapshot: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Alias:
+    """A list, dict or set that two paths lead to. `origin` is where the second path came to be."""
+
+    first: tuple[Owner, Path]
+    second: tuple[Owner, Path]
+    origin: Origin
+
+
+@dataclass(frozen=True, slots=True)
+class Raise:
+    """The moment at which the solution raised an exception, before any lock was released."""
+
+    owner: Owner | None  # None if no running function has a recorded object in a variable
+    origin: Origin
+    changes: int  # how many had been recorded
+    variables: tuple[dict[str, Value], ...]  # the local variables for each line of `origin.stack`
+    aliases: tuple[Alias, ...]
+
+
+@dataclass(eq=False)
+class Recording:
+    """The recorded part of a trial. All lists are in the order of time."""
+
+    since: float = 0.0  # s. The first changes have the values of this moment
+    until: float | None = None  # s; None for the end of the test
+    changes: list[Change] = field(default_factory=list)
+    puts: list[Put] = field(default_factory=list)
+    origins: dict[int, Origin] = field(default_factory=dict)  # of the journal's events, by their numbers
+    aliases: list[Alias] = field(default_factory=list)  # all that existed at some time, once for each pair of paths
+    raised: Raise | None = None  # of the exception that ended the trial
+    error: Exception | None = None  # an internal error that ended the recording
+
+    @property
+    def owners(self) -> list[Owner]:
+        return list(dict.fromkeys(change.owner for change in self.changes))
+
+    def owner_at(self, server: int, time: float, part: Part = "raft") -> Owner | None:
+        """Return the server's newest instance at a time, even if it has crashed; None before its first start."""
+        owners = (change.owner for change in reversed(self.changes_until(time)))
+        return next((owner for owner in owners if owner[:2] == (part, server)), None)
+
+    def changes_until(self, time: float) -> list[Change]:
+        return self.changes[: bisect_right(self.changes, time, key=lambda change: change.time)]
+
+    def fields_at(self, owner: Owner, time: float) -> dict[str, Value]:
+        return fields_after(change for change in self.changes_until(time) if change.owner == owner)
+
+    def last_changes(self, owner: Owner, time: float) -> dict[str, Change]:
+        """Return the last change in each of an owner's fields, up to a time."""
+        return {change.field: change for change in self.changes_until(time) if change.owner == owner}
+
+
+def fields_after(changes: Iterable[Change], fields: dict[str, Value] | None = None) -> dict[str, Value]:
+    """Return an owner's fields after some of its changes, given the fields before them. The default is none."""
+    state: Any = Object("", fields or {})
+    for change in changes:
+        state = _changed(state, change.path, change)
+    return dict(state.fields)
+
+
+def _changed(value: Any, path: Path, change: Change) -> Any:
+    """Return a copy of a value in which `change` has happened at `path`."""
+    if not path:
+        if change.start is None:
+            return change.new
+        return value[: change.start] + change.new + value[change.start + len(change.old) :]
+    key: Any = path[0].value if isinstance(path[0], Key) else path[0]
+    if isinstance(value, tuple):
+        return (*value[:key], _changed(value[key], path[1:], change), *value[key + 1 :])
+    parts = dict(value.fields) if isinstance(value, Object) else type(value)(value)
+    parts[key] = _changed(parts.get(key), path[1:], change)
+    if parts[key] is ABSENT:
+        del parts[key]
+    return Object(value.cls, parts) if isinstance(value, Object) else parts

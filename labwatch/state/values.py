@@ -1,0 +1,89 @@
+"""Copies of a solution's values, the paths that lead to them, and both as text.
+
+None, bool, int, float, str and bytes stand for themselves. A list, deque or tuple becomes a tuple, a dict a dict, a set
+a Members, and an object of the solution an Object. Everything else, such as a lock, is Opaque. No copy ever changes.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+MAX_WIDTH = 48  # characters of a value as text
+
+
+@dataclass(frozen=True, slots=True)
+class Opaque:
+    """A value whose contents are not recorded, such as `<Lock>`, or a member of an enum, such as `Role.LEADER`."""
+
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Object:
+    """An object of one of the solution's classes."""
+
+    cls: str
+    fields: dict[str, Value]
+
+
+class Members(dict[Any, Any]):
+    """A set: a dict from each member to PRESENT."""
+
+
+@dataclass(frozen=True, slots=True)
+class Key:
+    """A step in a path: the index in a list, the key in a dict, or the member of a set."""
+
+    value: Any
+
+
+Value: TypeAlias = "bool | int | float | str | bytes | Opaque | Object | tuple[Value, ...] | dict[Any, Value] | None"
+Path: TypeAlias = tuple[str | Key, ...]
+"""The way from a server to a value. Strings are attributes: `("log", Key(3), "Term")` is `log[3].Term`."""
+
+ABSENT = Opaque("absent")  # the value of an attribute, key or member that does not exist
+PRESENT = Opaque("present")
+
+
+def path_text(path: Path) -> str:
+    steps = (f"[{value_text(step.value, 24)}]" if isinstance(step, Key) else f".{step}" for step in path)
+    return "".join(steps).removeprefix(".")
+
+
+def value_text(value: Value, width: int = MAX_WIDTH) -> str:
+    """Write a value much as Python does, in about `width` characters. A long list shows its length and its end."""
+    match value:
+        case Opaque(text):
+            return text
+        case float():
+            return f"{value:.3f}"
+        case bytes():
+            return f"{len(value)} bytes"
+        case str() if len(value) > width:
+            return f"{value[: width // 3]!r}...{value[-(width // 2) :]!r}"
+        case int() if value.bit_length() > 64:
+            return f"an int of {value.bit_length()} bits"
+        case Object(cls, fields):
+            parts = [f"{name}={value_text(part, width // 2)}" for name, part in fields.items()]
+            return f"{cls}({', '.join(_fitting(parts, width, '...'))})"
+        case tuple():
+            last = [value_text(part, width - 16) for part in value[: -width - 1 : -1]] if width > 16 else ["..."]
+            shown = _fitting(last, width, "...")[::-1] if value else []
+            return f"[{', '.join(shown)}]" + (f" ({len(value)} items)" if "..." in shown else "")
+        case dict():
+            pairs = [(value_text(key, width // 2), part) for key, part in list(value.items())[:width]]
+            parts = [key if part is PRESENT else f"{key}: {value_text(part, width // 2)}" for key, part in pairs]
+            shown = _fitting(parts, width, "...")
+            return f"{{{', '.join(shown)}}}" + (f" ({len(value)} items)" if "..." in shown else "")
+    return repr(value)
+
+
+def _fitting(parts: list[str], width: int, rest: str) -> list[str]:
+    """Return the first part and those after it that fit into `width`, and then `rest` if some are left out."""
+    used = 0
+    for n, part in enumerate(parts):
+        used += len(part) + 2
+        if n and used > width:
+            return [*parts[:n], rest]
+    return parts
