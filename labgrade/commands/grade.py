@@ -15,6 +15,7 @@ from pathlib import Path
 from labgrade.base.policy import Grading
 from labgrade.base.wording import shown_path
 from labgrade.results.grades import read_grades
+from labgrade.results.pages.rendering import load_templates
 from labgrade.results.publish import publish
 from labgrade.results.texts import closing_table
 from labgrade.results.uploads import ClassResults, return_grades
@@ -46,8 +47,9 @@ def grade_class(
     notes: Sequence[str] = (),
 ) -> None:
     """Run the missing trials of some submissions with `run`, and write the class's results. Raises GradingError."""
+    load_templates()  # errors come now, and not after hours
     if roster:
-        ScoreColumn(roster, grading.assignment)  # an error comes now, and not after hours
+        ScoreColumn(roster, grading.assignment)
     out, before = folder.out, read_submissions(folder.out)
     with open_batch(folder, submissions, grading, roster) as batch:
         graded_class = batch.graded_class
@@ -77,6 +79,7 @@ def return_class(
 
     `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
     """
+    load_templates()
     if old_releases.is_first_release(read_settings(out)):
         grades, grading = read_grades(out)
         submissions = {name: Submission(Path(g.path), name) for name, g in grades.items()}

@@ -39,6 +39,7 @@ PAGES = ("students.md", "virtual-time.md", "races.md", "hunting.md")
 HAND_IN_SERVICE = " For lab 3, hand in the folders `raft` and `kvraft`."
 SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: what you write in `kvraft/`, common mistakes |\n"
 EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
+GRADERS_DEPENDENCIES = ("jinja2",)  # a handout does not need them
 GRADED = "## How you are graded"
 HARNESS = """
 ## Tests of the lab itself
@@ -110,6 +111,7 @@ class Handout:
         parts = [part for part in ALL_PARTS if part <= self.part]
         later = {file_of_part(part) for part in ALL_PARTS if part not in parts}
         _write_lab(to, to / "tests", omit=later)
+        _write_pyproject(to, omit=GRADERS_DEPENDENCIES)
         for solution, skeleton in SOLUTIONS.items():
             shutil.copyfile(to / skeleton, to / solution)
         for test in self.tests:
@@ -144,11 +146,12 @@ def handout(destination: Path) -> None:
 def write_autograder(to: Path) -> None:
     """Write the folder that an autograder installs with pip: the lab and its grader. Raises OSError."""
     _write_lab(to, to / "labrun" / "lab")
+    _write_pyproject(to)
     shutil.copytree(HOME / "labgrade", to / "labgrade", ignore=shutil.ignore_patterns(*EXCLUDED))
 
 
 def _write_lab(to: Path, tests: Path, omit: Collection[str] = ()) -> None:
-    """Write the packages without the solution, pyproject.toml, and the lab's tests except those in `omit`."""
+    """Write the packages without the solution, and the lab's tests except those in `omit`."""
     for name in PACKAGES:
         shutil.copytree(HOME / name, to / name, ignore=shutil.ignore_patterns(*EXCLUDED))
     for solution in SOLUTIONS:
@@ -158,7 +161,12 @@ def _write_lab(to: Path, tests: Path, omit: Collection[str] = ()) -> None:
             target = tests / file.relative_to(TESTS)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(file, target)
-    needed = [line for line in importlib.metadata.requires("raft-lab") or [] if "extra ==" not in line]
+
+
+def _write_pyproject(to: Path, omit: tuple[str, ...] = ()) -> None:
+    """Write pyproject.toml with the lab's dependencies, except the packages in `omit`."""
+    declared = importlib.metadata.requires("raft-lab") or []
+    needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(omit)]
     _fill_in("pyproject.toml", to, version=importlib.metadata.version("raft-lab"), dependencies='", "'.join(needed))
 
 

@@ -252,8 +252,8 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
     assert "no leader at raft.py:3" in pages  # although that word contains Lea's name
     scores = re.findall(r'class="number" data-value="(\d)"', index.partition("<tbody>")[2])
     assert sorted(scores) == ["0", "1", "2", "3"] != scores  # sorted by number, not by name
-    rows = re.findall(r'<tr><td class="text"><a href="(submission-\d)', index)
-    assert rows == sorted(rows)
+    rows = re.findall(r'<tr>\s*<td class="text"><a href="submission-(\d)', index)
+    assert rows == ["1", "2", "3", "4"]
 
 
 def test_closed_output_pipe_causes_no_traceback(first_release: Path) -> None:

@@ -119,6 +119,6 @@ def test_feedback_contains_a_picture_of_each_failure(lab: Lab) -> None:
         "TestManyElections2A",
         "TestReElection2A",
     ]
-    feedback = (folder / "feedback.html").read_text()
-    assert all(html.escape((folder / "pictures" / name).read_text()) in feedback for name in names)
+    feedback = html.unescape((folder / "feedback.html").read_text())
+    assert all((folder / "pictures" / name).read_text() in feedback for name in names)
     assert "Content-Security-Policy" in (folder / "pictures" / names[0]).read_text()

@@ -119,6 +119,11 @@ def test_one_module_imports_the_private_modules_of_pytest() -> None:
     assert users == ["labrun.command_line.pytest_internals"]
 
 
+def test_only_the_pages_of_the_grader_need_jinja2() -> None:
+    users = [module for module, imports in IMPORTS.items() if imports & {"jinja2", "markupsafe"}]
+    assert users == ["labgrade.results.pages.rendering"]
+
+
 def test_wheel_gets_all_files_of_every_package() -> None:
     settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]
     for package in LAYERS:

@@ -1,0 +1,81 @@
+"""Fill in the pages' Jinja2 templates, which lie beside this module and escape every value."""
+
+from __future__ import annotations
+
+import functools
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+from labgrade.base.errors import GradingError
+from labgrade.results.grades import Grade, TestGrade, could_not_be_graded, hunt_summary
+from labgrade.results.texts import Message, first_failure
+from labrun.trials_table import counted, shown_seeds
+from labwatch import picture
+
+if TYPE_CHECKING:
+    from jinja2 import Environment
+
+FOLDER = Path(__file__).parent
+STATES = {"good": "passed", "part": "in part", "bad": "failed"}  # of a test: the class in style.css, and the words
+
+
+def render(template: str, **values: object) -> bytes:
+    """Return a page in UTF-8. Raises GradingError."""
+    return load_templates().get_template(template).render(values).encode(errors="replace")
+
+
+@functools.cache
+def load_templates() -> Environment:
+    """Raises GradingError without Jinja2, which an environment lacks if an earlier release was installed in it."""
+    try:
+        from jinja2 import Environment, FileSystemLoader, StrictUndefined
+        from markupsafe import Markup
+    except ImportError:
+        raise GradingError("the pages need Jinja2. In the folder of the lab, run: pip install -e .") from None
+    environment = Environment(
+        loader=FileSystemLoader(FOLDER),
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        auto_reload=False,
+    )
+    style, script = ((FOLDER / name).read_text(encoding="utf-8") for name in ("style.css", "index.js"))
+    picture_scripts, picture_style = picture.sources()
+    environment.globals |= {
+        "STATES": STATES,
+        # The only text that is not escaped. A browser accepts the style and the script only if they fit their hashes.
+        "style": Markup(style),
+        "script": Markup(script),
+        "style_hashes": Markup(f"{picture.source_hash(style)} {picture_style}"),
+        "script_hashes": Markup(f"{picture.source_hash(script)} {picture_scripts}"),
+    }
+    environment.filters |= {
+        "counted": counted,
+        "first_failure": first_failure,
+        "hunt_summary": hunt_summary,
+        "mailto": _mailto,
+        "number": "{:g}".format,
+        "score": _score,
+        "seeds": shown_seeds,
+        "short": lambda test: test.removeprefix("Test"),
+        "split_at_code": re.compile("`([^`]+)`").split,  # every second piece was in backticks
+        "state": state,
+    }
+    return environment
+
+
+def state(t: TestGrade) -> str:
+    """One of STATES."""
+    return "good" if t.score == t.max_score else "part" if t.score else "bad"
+
+
+def _score(g: Grade) -> str:
+    return "\u2013" if could_not_be_graded(g) else f"{g.score:g}"
+
+
+def _mailto(message: Message) -> str:
+    """The address of a link that opens a message in a mail program."""
+    return f"mailto:{quote(','.join(message.emails), safe='@,')}?subject=Your%20Raft&body={quote(message.text)}"
