@@ -1,7 +1,7 @@
 """Tell quickly and exactly whether log entries, or the commands inside them, were changed in place.
 
 An object counts as unchanged only if each field still holds the very same object. Equality would not do, because
-`1 == True == 1.0`. Dataclasses, tuples, enums and plain values are supported; lists, dicts, sets and other classes are
+`1 == True == 1.0`. Dataclasses, lists, dicts, sets, tuples, enums and plain values are supported; other classes are
 not.
 """
 
@@ -11,6 +11,8 @@ import dataclasses
 import enum
 import functools
 from collections.abc import Callable, Iterable
+from itertools import chain
+from operator import is_
 from typing import Any
 
 from labgob.annotations import is_named_tuple
@@ -73,9 +75,12 @@ class Fingerprint:
     def __init__(self) -> None:
         self._rows: dict[RowFormat, list[Row]] = {}
         self._visited: list[Any] = []  # the objects that `is_current` will read
+        self._containers: list[Any] = []  # lists, sets, dicts, and a view of each dict's values
+        self._lengths: list[int] = []  # of each container
+        self._items: list[Any] = []  # of all containers
 
-    def count_instances(self) -> int:
-        return sum(map(len, self._rows.values()))
+    def count_objects(self) -> int:
+        return sum(map(len, self._rows.values())) + len(self._containers)
 
     def add(self, values: Iterable[Any], depth: int = MAX_DEPTH) -> bool:
         """Record the state of the values. Return False if one of them could change unnoticed."""
@@ -96,12 +101,23 @@ class Fingerprint:
                 self._rows.setdefault(row_format, []).append(row)
                 self._visited += (row, getattr(value, "__dict__", None), *row)
             return parts
+        if cls is list or cls is set:
+            return self._record_items(value)
+        if cls is dict:
+            return self._record_items(value) + self._record_items(value.values())
         if cls is tuple or is_named_tuple(cls):
             return tuple(value)
         return (value.value,) if isinstance(value, enum.Enum) else None
 
+    def _record_items(self, container: Any) -> list[Any]:
+        items = list(container)
+        self._containers.append(container)
+        self._lengths.append(len(items))
+        self._items += items
+        return items
+
     def is_current(self) -> bool:
-        """Return whether each recorded field still holds the same object."""
+        """Return whether each recorded field and container still holds the same objects."""
         # A log is scattered over the heap, and the loops below would wait for one object after another. Copying touches
         # all of them in a tight loop, so the processor fetches many at once. That saves a quarter of the time.
         self._visited.copy()
@@ -109,6 +125,11 @@ class Fingerprint:
             for row_format, rows in self._rows.items():
                 if not row_format.are_current(rows):
                     return False
-        except (KeyError, AttributeError):  # a field was deleted
+            return not self._containers or self._containers_are_current()
+        except (KeyError, AttributeError, RuntimeError):  # a field was deleted, or another thread changes a dict
             return False
-        return True
+
+    def _containers_are_current(self) -> bool:
+        if list(map(len, self._containers)) != self._lengths:
+            return False
+        return all(map(is_, chain.from_iterable(self._containers), self._items))

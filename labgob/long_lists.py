@@ -22,7 +22,7 @@ __tracebackhide__ = True  # a failure points at the line that called, not in her
 BLOCK_LENGTHS = (256, 16)  # long blocks need few look-ups, and short ones leave a short rest
 MAX_CACHE_BYTES = 64 << 20
 _BYTES_PER_KEY = 200  # estimates of the memory that the cache keeps alive, in addition to the data
-_BYTES_PER_INSTANCE = 400
+_BYTES_PER_OBJECT = 400
 
 ListPacker = Callable[[list[Any]], list[Any]]
 """A function that packs each element of a list. The result for an element does not depend on the other elements."""
@@ -35,16 +35,25 @@ class _Block:
     """Elements of a list, with their encoded form and their state at that time."""
 
     def __init__(self, elements: list[Any], data: bytes, fingerprint: Fingerprint) -> None:
-        self.elements, self.fingerprint = elements, fingerprint
-        # msgspec copies each Raw to its output. The empty ones make it write the right length for the list.
-        self.encoded = [msgspec.Raw(data)] + [msgspec.Raw(b"")] * (len(elements) - 1)
+        self.elements, self.data, self.fingerprint = elements, data, fingerprint
 
     def matches(self, elements: list[Any]) -> bool:
         return all(map(operator.is_, elements, self.elements)) and self.fingerprint.is_current()
 
     def estimate_bytes(self) -> int:
         """The data counts twice: it is in the elements and in their encoded form."""
-        return 2 * len(self.encoded[0]) + _BYTES_PER_INSTANCE * self.fingerprint.count_instances()
+        return 2 * len(self.data) + _BYTES_PER_OBJECT * self.fingerprint.count_objects()
+
+
+def _list_header(length: int) -> bytes:
+    """Return the bytes with which msgpack begins a list."""
+    if length < 16:
+        return bytes([0x90 + length])
+    return b"\xdc" + length.to_bytes(2, "big") if length < 1 << 16 else b"\xdd" + length.to_bytes(4, "big")
+
+
+def _encode_elements(pack: ListPacker, elements: list[Any]) -> bytes:
+    return msgspec.msgpack.encode(pack(elements))[len(_list_header(len(elements))) :]
 
 
 def _record_block(pack: ListPacker, elements: list[Any]) -> _Block | None:
@@ -53,8 +62,8 @@ def _record_block(pack: ListPacker, elements: list[Any]) -> _Block | None:
     try:
         if not fingerprint.add(elements):
             return None
-        data = b"".join(map(msgspec.msgpack.encode, pack(elements)))
-    except (AttributeError, KeyError, TypeError, ValueError, OverflowError):
+        data = _encode_elements(pack, elements)
+    except (AttributeError, KeyError, TypeError, ValueError, OverflowError, RuntimeError):
         return None  # the caller packs the elements, so the error is the same as for a short list
     return _Block(elements, data, fingerprint) if fingerprint.is_current() else None  # another thread may write
 
@@ -69,19 +78,19 @@ class BlockCache:
     def clear(self) -> None:
         self._blocks, self._bytes = {}, 0
 
-    def pack(self, pack: ListPacker, values: list[Any]) -> list[Any]:
-        """Return a list that msgspec encodes to the same bytes as `pack(values)`."""
+    def pack(self, pack: ListPacker, values: list[Any]) -> list[Any] | msgspec.Raw:
+        """Return what msgspec encodes to the same bytes as `pack(values)`."""
         if len(values) < BLOCK_LENGTHS[-1]:
             return pack(values)
         if self._bytes > MAX_CACHE_BYTES:
             self.clear()
-        packed: list[Any] = []
+        encoded, start = [], 0
         for length in BLOCK_LENGTHS:
-            while len(elements := values[len(packed) : len(packed) + length]) == length:
+            while len(elements := values[start : start + length]) == length:
                 block = self._find_or_record(pack, elements)
-                packed += block.encoded if block else pack(elements)
-        packed += pack(elements)
-        return packed
+                encoded.append(block.data if block else _encode_elements(pack, elements))
+                start += length
+        return msgspec.Raw(b"".join([_list_header(start + len(elements)), *encoded, _encode_elements(pack, elements)]))
 
     def _find_or_record(self, pack: ListPacker, elements: list[Any]) -> _Block | None:
         """Return the block for these elements, or None if the caller must pack them.

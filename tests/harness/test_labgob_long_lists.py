@@ -141,7 +141,7 @@ def draw_command(rng: random.Random, depth: int = 2) -> Any:
     if depth == 0 or rng.random() < 0.4:
         return rng.choice([*EQUAL_VALUES, 2**100])
     inner = draw_command(rng, depth - 1)
-    if rng.random() < 0.1:
+    if rng.random() < 0.3:
         return rng.choice([[inner], {"a": inner}, {1, 2}])
     return rng.choice([Op("k", rng.randrange(2), inner), FrozenOp(rng.randrange(2), inner), (1, inner)])
 
@@ -153,15 +153,30 @@ def objects_in(value: Any) -> Iterator[Any]:
             yield from objects_in(part)
     elif isinstance(value, (list, dict, set, bytearray)):
         yield value
+        yield from objects_in(tuple(value.values() if isinstance(value, dict) else value))
     elif hasattr(value, "Command") or hasattr(value, "Argument"):
         yield value
         yield from objects_in(getattr(value, "Command", None) or getattr(value, "Argument", None))
 
 
+def change_container(rng: random.Random, target: Any, value: Any) -> None:
+    if not target or isinstance(target, bytearray) or rng.random() < 0.2:
+        target.clear()
+    elif isinstance(target, set):
+        target.discard(1)
+        target.add(rng.choice(EQUAL_VALUES))
+    elif isinstance(target, list):
+        target[rng.randrange(2) :] = [value]
+    elif rng.random() < 0.5:
+        target[rng.choice("ab")] = value
+    else:
+        target[rng.choice("ab")] = target.popitem()[1]
+
+
 def change_in_place(rng: random.Random, target: Any) -> None:
     value = rng.choice(ODD_VALUES) if rng.random() < 0.15 else draw_command(rng, rng.randrange(2))
     if isinstance(target, (list, dict, set, bytearray)):
-        target.clear()
+        change_container(rng, target, value)
         return
     name = rng.choice([name for name in ("Term", "Command", "Number", "Argument") if hasattr(target, name)])
     way = rng.randrange(8) if hasattr(target, "__dict__") else 0
@@ -289,13 +304,31 @@ def test_change_by_another_thread_during_the_encoding_is_not_kept() -> None:
     assert msgspec.msgpack.encode(cache.pack(pack_while_changed, log)) == msgspec.msgpack.encode(pack(log))
 
 
-def test_block_with_a_list_inside_is_examined_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    log = long_log()
-    log[255].Command = [1]
+def test_item_that_moves_to_the_next_list_is_saved_there() -> None:
+    log = [Entry(1, [1, 2]) for _ in range(300)]
+    encode_until_reused(log)
+    log[8].Command.insert(0, log[7].Command.pop())
+    assert labgob.decode(labgob.encode(log), list[Entry]) == log
+
+
+@pytest.mark.parametrize("wrap", [lambda op: [op], lambda op: {"op": op}], ids=["list", "dict"])
+def test_unchanged_containers_are_not_packed_again(wrap: Callable[[Any], Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    log = [Entry(1, wrap(Op())) for _ in range(300)]
+    encode_until_reused(log)
+    assert count_packed(log, monkeypatch) == 300 % 16
+
+
+@pytest.mark.parametrize("length", [16, 31, 2**16 - 1, 2**16])
+def test_list_has_the_header_that_msgpack_gives_it(length: int) -> None:
+    assert labgob.encode([1] * length) == msgspec.msgpack.encode([1] * length)
+
+
+def test_block_with_an_unsupported_object_is_examined_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    log = [StructEntry(1, 1) for _ in range(300)]
     encode_until_reused(log)
     monkeypatch.delattr(long_lists, "Fingerprint")
-    log[255].Command.append(2)
-    assert labgob.decode(labgob.encode(log), list[Entry]) == log
+    log[255].Command = 2
+    assert labgob.decode(labgob.encode(log), list[StructEntry]) == log
 
 
 def test_cache_lets_go_of_old_entries(monkeypatch: pytest.MonkeyPatch) -> None:
