@@ -95,7 +95,8 @@ MAX_STRETCH = 1000  # events until a preemption even with switch=0: a polling lo
 
 # Python collects garbage depending on allocations in the whole process. Finalizers (an executor's, for instance) may
 # take locks. To have the same events in each run, a world disables the collector and collects after this many events.
-# Few trials get there.
+# Few trials get there. A collection covers only the objects that are new since the last one: the others, such as logs
+# and the journal, are many, and most of them live as long as the world.
 COLLECT_EVENTS = 250_000
 
 CHECK_INTERVAL = SECOND  # of virtual time, between two checks whether calls return
@@ -249,7 +250,7 @@ class Scheduler:
         self.left = length
         if collect:  # after the rest, because finalizers may call the scheduler
             self._collect_at += COLLECT_EVENTS
-            gc.collect()
+            gc.collect(0)
         return due
 
     def _wait_for_timer(self) -> None:
