@@ -7,7 +7,7 @@
     monitor.hints                                 # inefficient behaviour, and probable but uncertain mistakes
     monitor.unchecked                             # which rules were not checked, and why
 
-`monitor` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `applying`,
+`dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `applying`,
 `storage`, `timers` (warnings) and `traffic` (hints). They share the facts in `cluster`, and report to `findings`.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
@@ -19,9 +19,9 @@ Where this conflicts with finding more mistakes, the monitor finds fewer. In par
 - A solution may use a name of the paper for something else. Rules that need this field apply only if the first messages
   show that it has the paper's meaning.
 
-**Names.** If a field of the paper is missing in the solution's classes or has another type, the rules that need it are
-not checked. If RequestVote's args have a field that Figure 2 does not have, such as a PreVote flag, no rule about
-RequestVote is checked.
+**Names.** Methods and fields are recognised by their names (labwatch.message_fields) or by their values
+(labwatch.recognition). If a field of the paper stays unknown or has another type, the rules that need it are not
+checked. If RequestVote's args have a field that may be a PreVote flag, no rule about RequestVote is checked.
 
 **Indices.** The rules about logs apply only to solutions that number entries as the lab does: the leader sends each
 command that Start accepted at the index and in the term that Start returned. The rules apply from the first such
@@ -45,7 +45,8 @@ Each message ends with the rule's place in the paper. "Figure 2, RequestVote, ru
 receiver of RequestVote.
 """
 
-from labwatch.raft_rules.cluster import PAPER_KINDS, UNUSED_FIELDS
+from labwatch.message_fields import UNUSED_FIELDS
+from labwatch.raft_rules.cluster import PAPER_KINDS
 from labwatch.raft_rules.findings import Broken
 from labwatch.raft_rules.monitor import Monitor
 from labwatch.raft_rules.newer_terms import REACTION_TIME

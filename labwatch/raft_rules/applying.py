@@ -7,7 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from labwatch import journal as j
-from labwatch.message_fields import Message, number_of
+from labwatch.message_fields import Message
 from labwatch.raft_rules.cluster import Call, Cluster
 from labwatch.raft_rules.findings import Findings, time_of
 from labwatch.raft_rules.logs import Logs
@@ -57,7 +57,7 @@ class Applying:
             self._may_have[server] = max(self._may_have[server], math.inf if last is None else last)
         instance = self._instances[e.server]
         if call.kind == "install" and last and last > (instance.snapshot.index if instance.snapshot else 0):
-            term = number_of(args.sent, "lastincludedterm")
+            term = max(args.lastincludedterm or 0, 0)
             instance.snapshot = _Snapshot(last, term, call.term, self._snapshot_sizes[e.server])
 
     def see_success(self, call: Call, e: j.Began) -> None:

@@ -10,11 +10,9 @@ from typing import Any, NamedTuple
 import msgspec
 
 from labwatch import journal as j
-from labwatch.message_fields import FIGURE, METHODS, SPELT, Fields, Message
-from labwatch.raft_rules.findings import Findings
+from labwatch.message_fields import METHODS, Fields, Message
 
 PAPER_KINDS = frozenset(METHODS.values())  # the kinds of messages in the paper
-UNUSED_FIELDS = ("leaderid", "offset", "data", "done", "lastincludedterm")  # fields that no rule needs
 
 
 class Entry(NamedTuple):
@@ -51,6 +49,7 @@ class Call(msgspec.Struct):
     kind: str  # a key of FIGURE. A RequestVote that may be a PreVote is "other"
     term: int  # 0: none
     args: Message
+    reply_fields: Fields
     leader: Leader | None  # of AppendEntries and InstallSnapshot
     commit: int  # the highest index that its receiver may consider committed because of it
     began: j.Began | None = None
@@ -60,14 +59,12 @@ class Call(msgspec.Struct):
 class Cluster:
     """The servers and their messages. An instance is a server with its incarnation."""
 
-    def __init__(self, findings: Findings, *, durable: bool, virtual: bool) -> None:
-        self._findings = findings
+    def __init__(self, *, durable: bool, virtual: bool) -> None:
         self.durable = durable
         self.virtual = virtual
         self.n = 0
         self.live: dict[int, int] = {}  # by running server: its incarnation
         self.calls: dict[int, Call] = {}  # those in progress, by number
-        self.classes: dict[tuple[type, str], Fields] = {}  # of messages, with their kinds
         self.calls_other_methods = False  # whether servers call methods that are not in the paper, except for PreVote
         self.first_seen: dict[int, int] = {0: 0}  # by term: the number of the first event with it
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
@@ -80,34 +77,3 @@ class Cluster:
     def is_calling(self, server: int) -> bool:
         """Whether the running instance of a server has Calls in progress."""
         return any(call.sent.server == server and self.is_live(call.sent) for call in self.calls.values())
-
-    def read_reply(self, call: Call, data: bytes) -> Message:
-        return self.reply_fields(call).read(data)
-
-    def reply_fields(self, call: Call) -> Fields:
-        kind = f"{call.kind} reply" if call.kind in PAPER_KINDS else call.kind
-        return self.fields_of(call.sent.request.reply_type, kind)
-
-    def fields_of(self, cls: type, kind: str) -> Fields:
-        """Return the fields of a class, and note which rules they leave unchecked."""
-        if (cls, kind) in self.classes:
-            return self.classes[cls, kind]
-        found = self.classes[cls, kind] = Fields(cls, kind)
-        if kind != "other" and not (found.own or any(map(found.has, FIGURE[kind]))):
-            self._findings.skip(f"{found.name}, because it has no dataclass fields")
-            return found
-        for name in FIGURE[kind] if kind != "other" else ():
-            if not found.has(name) and name not in UNUSED_FIELDS:
-                skip = (
-                    self._findings.skip if name in ("term", "candidateid", "votegranted") else self._findings.skip_logs
-                )
-                skip(f"no field like {SPELT.get(name, name.capitalize())} in {found.name}")
-        entry = found.entry
-        if found.has("entries") and (entry is None or not (entry.has("term") and entry.has("command"))):
-            found.entry = None
-            self._findings.skip_logs(
-                f"the contents of logs, because the entries of {found.name} have no dataclass with Term and Command"
-            )
-        if kind == "vote" and found.own:
-            self._findings.skip(f"votes, because {found.name} has {found.own[0][0]}, which is not in Figure 2")
-        return found

@@ -50,7 +50,7 @@ class Logs:
         leader.previous_terms[args.prevlogindex] = args.prevlogterm
         if args.prevlogterm == leader.term:
             leader.first_of_term = min(args.prevlogindex, leader.first_of_term)
-        if args.entries and fields.entry is not None:
+        if args.entries and fields.entry is not None and not fields.entry.missing:
             self._see_entries(args.entries, args.prevlogindex + 1, fields.entry, leader, e)
             self.highest_index = max(self.highest_index, args.last)
 

@@ -1,22 +1,14 @@
-"""Read the events of a trial, and pass them to the rules."""
+"""Check a trial with the names that its messages have turned out to use."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Iterable
 
 from labwatch import journal as j
-from labwatch.message_fields import Fields, Message, kind_of, plainly
-from labwatch.raft_rules.applying import Applying
-from labwatch.raft_rules.cluster import PAPER_KINDS, Call, Cluster, Leader
-from labwatch.raft_rules.commitment import Commitment
-from labwatch.raft_rules.elections import Elections
-from labwatch.raft_rules.findings import Broken, Findings
-from labwatch.raft_rules.logs import Logs
-from labwatch.raft_rules.storage import Storage
-from labwatch.raft_rules.terms import Terms
-from labwatch.raft_rules.timers import Timers
-from labwatch.raft_rules.traffic import Traffic
+from labwatch.message_fields import Vocabulary
+from labwatch.raft_rules.dispatcher import Dispatcher
+from labwatch.raft_rules.findings import Broken
+from labwatch.recognition import recognise
 
 
 class Monitor:
@@ -25,262 +17,59 @@ class Monitor:
     durable   whether servers must survive crashes with their state (parts 2C and 2D)
     virtual   whether the trial ran in virtual time. In real time, threads on a busy machine can need longer than
               REACTION_TIME
+
+    The values in a trial can show the meaning of a method or field with an unknown name. So the monitor keeps the
+    events, as many as a journal does, and checks them again when it has recognised something else.
     """
 
     def __init__(self, *, durable: bool, virtual: bool) -> None:
-        self._findings = findings = Findings()
-        self.hints = findings.hints
-        self._cluster = cluster = Cluster(findings, durable=durable, virtual=virtual)
-        self._elections = Elections(cluster, findings)
-        self._terms = Terms(cluster, findings)
-        self._logs = logs = Logs(cluster, findings)
-        self._commitment = Commitment(cluster, logs, findings)
-        self._applying = Applying(cluster, logs, findings)
-        self._storage = Storage(cluster, logs, findings)
-        self._timers = Timers(cluster, findings)
-        self._traffic = Traffic(findings)
-        self._handlers: dict[type, Callable[[Any], None]] = {  # empty when the monitor has stopped
-            kind: getattr(self, f"_see_{name}") for kind, name in j.KINDS.items() if hasattr(self, f"_see_{name}")
-        }
+        self._how = {"durable": durable, "virtual": virtual}
+        self._dispatcher = Dispatcher(Vocabulary(), **self._how)
+        self.kinds = self._dispatcher.kinds  # the events that `see` needs
+        self._events: list[j.Event] | None = []  # None after too many
+        self._examined = 0  # the number of events from which the names were recognised
+
+    def see(self, events: Iterable[j.Event]) -> None:
+        """Check the next events. The monitor needs all events of its kinds, in their order."""
+        new = list(events)
+        self._dispatcher.see(new)
+        if self._events is not None:
+            self._events += new
+            if len(self._events) > j.RING or self._dispatcher.bytes > j.MAX_BYTES:
+                self._checked()
+                self._events = None
+
+    def _checked(self) -> Dispatcher:
+        """Return the rules, after they have seen all events with the names that these events show."""
+        methods, events = self._dispatcher.methods, self._events
+        if events and len(events) > self._examined and (methods.have_unknown_names or methods.vocabulary.recognised):
+            self._examined, recognised = len(events), recognise(events)
+            if recognised != methods.vocabulary.recognised:
+                self._dispatcher = Dispatcher(Vocabulary(recognised), **self._how)
+                self._dispatcher.see(events)
+        return self._dispatcher
 
     @property
     def broken(self) -> list[Broken]:
         """The first violation of each rule, without the rules whose assumptions the trial has not confirmed."""
-        uncertain = {"vote for an older log", "entry not saved"} if not self._commitment.trusts_successes else ()
-        return [broken for rule, broken in self._findings.violations.items() if rule not in uncertain]
+        return self._checked().broken
 
     @property
     def warnings(self) -> list[str]:
         """The first warning of each kind. Each begins with its kind, as in "needless election: ..."."""
-        return list(self._findings.warnings.values())
+        return list(self._checked().findings.warnings.values())
 
     @property
-    def leader(self) -> int | None:
-        """The server that has sent as leader of the newest term, or None if no message showed that."""
-        return max(self._cluster.leaders)[1] if self._cluster.leaders else None
+    def hints(self) -> list[str]:
+        """Inefficient behaviour, and probable but uncertain mistakes."""
+        return self._checked().findings.hints
 
     @property
     def unchecked(self) -> list[str]:
         """Which rules were not checked, and why. Rules about logs are listed only if Start accepted a command."""
-        has_log = bool(self._logs.starts)
-        reasons = [reason for reason, is_for_logs in self._findings.unchecked.items() if has_log or not is_for_logs]
-        appends = [fields for (_, kind), fields in self._cluster.classes.items() if kind == "append"]
-        can_read = all(fields.has("prevlogindex") and fields.entry for fields in appends)  # or `reasons` says why not
-        if has_log and self._logs.trusts_indices is None and can_read:
-            reasons.append("not checked: logs, because no AppendEntries had an entry at the index that Start returned")
-        return reasons
+        return self._checked().unchecked
 
     @property
-    def kinds(self) -> tuple[type[j.Event], ...]:
-        """The events that `see` needs."""
-        return tuple(self._handlers)
-
-    def see(self, events: Iterable[j.Event]) -> None:
-        """Check the next events. The monitor needs all events of these kinds, in their order."""
-        for event in events:
-            if handler := self._handlers.get(type(event)):
-                handler(event)
-
-    # --- servers ---
-
-    def _see_begin(self, e: j.Begin) -> None:
-        self._cluster.n = e.servers
-
-    def _see_end(self, e: j.End) -> None:
-        self._terms.see_end()
-        self._handlers.clear()
-
-    def _see_start(self, e: j.Start) -> None:
-        if e.incarnation > 1 and not self._cluster.durable:
-            reason = "parts 2A and 2B do not require saved state"
-            self._findings.skip(f"events after the restart of a server, because {reason}")
-            self._handlers.clear()
-        self._cluster.live[e.server] = e.incarnation
-        self._commitment.see_start(e)
-        self._applying.see_start(e)
-        self._timers.see_start(e)
-
-    def _see_crash(self, e: j.Crash) -> None:
-        self._cluster.live.pop(e.server, None)
-        self._terms.see_crash(e)
-
-    def _see_saved(self, e: j.Saved) -> None:
-        self._storage.see_saved(e)
-        if self._cluster.is_live(e):
-            self._applying.see_saved(e)
-
-    # --- requests ---
-
-    def _see_sent(self, e: j.Sent) -> None:
-        cluster = self._cluster
-        fields = cluster.fields_of(e.request.args_type, kind_of(e.request.method))
-        args = fields.read(e.request.args)
-        kind = self._kind_of_request(fields, args, e)
-        term = max(args.term or 0, 0)  # terms begin at 1; a field with other values has another meaning
-        cluster.first_seen.setdefault(term, e.number)
-        self._terms.see_call(term, e)
-        leader = None
-        if cluster.is_live(e):
-            self._timers.see_sent(kind, term, e)
-        if term and cluster.is_live(e):
-            if kind == "vote":
-                self._see_request_for_vote(args, term, e)
-            elif kind in PAPER_KINDS:
-                leader = self._leader_of(term, e)
-                self._see_request_of_leader(fields, args, leader, e)
-            else:
-                self._storage.see_prevote(term, e)
-            if kind in PAPER_KINDS:
-                cluster.term_sent[e.server] = max(cluster.term_sent[e.server], term)
-        commit = self._commitment.may_be_known_to(e.server) if args.says_more else 0
-        cluster.calls[e.call] = Call(e, kind, term, args, leader, max(commit, args.leadercommit or 0))
-
-    def _kind_of_request(self, fields: Fields, args: Message, e: j.Sent) -> str:
-        """Return a key of FIGURE, and note which rules this request leaves unchecked."""
-        method = e.request.method
-        if fields.kind == "vote" and args.candidateid != e.server:
-            if fields.has("candidateid"):
-                self._findings.skip(
-                    f"votes, because CandidateId in {fields.name} is not the candidate's index in peers"
-                )
-            return "other"
-        if kind_of(method) == "other" and "prevote" not in plainly(method):
-            self._cluster.calls_other_methods = True
-            self._findings.skip_logs(f"commitment and saved entries, because servers also call {method[:60]}")
-        return fields.kind
-
-    def _see_request_for_vote(self, args: Message, term: int, e: j.Sent) -> None:
-        self._logs.see_candidate(args)
-        self._elections.see_request(term, e)
-        if term > self._cluster.term_sent[e.server]:
-            self._terms.see_election(term, e)
-            self._applying.see_election(term, args, e)
-
-    def _leader_of(self, term: int, e: j.Sent) -> Leader:
-        leader = self._cluster.leaders.get((term, e.server))
-        if leader is None:
-            leader = self._cluster.leaders[term, e.server] = Leader(e.server, term)
-            self._elections.see_new_leader(term, e)
-            self._commitment.see_new_leader(leader)
-        return leader
-
-    def _see_request_of_leader(self, fields: Fields, args: Message, leader: Leader, e: j.Sent) -> None:
-        if fields.kind == "install":
-            self._traffic.see_snapshot(args, leader, e)
-            return
-        self._logs.see_append(args, fields, leader, e)
-        if args.last is None:
-            return
-        if not args.entries:
-            self._traffic.see_heartbeat(args.leadercommit, e)
-        if args.leadercommit is not None:
-            self._commitment.check_commit(leader, args.leadercommit, e)
-
-    def _see_began(self, e: j.Began) -> None:
-        cluster = self._cluster
-        call = cluster.calls.get(e.call)
-        if call is None:
-            return
-        call.began = e
-        self._commitment.may_know(e, call.commit)
-        self._timers.see_began(call, e)
-        if call.kind in ("append", "install"):
-            self._applying.see_began(call, e)
-        if call.kind in PAPER_KINDS and cluster.term_sent[e.server] > call.term > 0:
-            call.newer_term = cluster.term_sent[e.server]
-        if call.args.lastincludedindex is not None:
-            cluster.snapshot_of[e.server] = max(cluster.snapshot_of[e.server], call.args.lastincludedindex)
-
-    # --- replies ---
-
-    def _see_ended(self, e: j.Ended) -> None:
-        """Only warnings look at replies that may never be delivered, and only at those of live instances."""
-        call = self._cluster.calls.get(e.call)
-        if call and call.began and e.reply and call.term and self._cluster.is_live(call.began):
-            reply = self._cluster.read_reply(call, e.reply)
-            self._terms.see_handled(call, call.began, reply, e)
-            self._timers.see_handled(call, call.began, reply)
-            if call.kind == "append" and reply.success:
-                self._applying.see_success(call, call.began)
-
-    def _see_lost(self, e: j.Lost) -> None:
-        if call := self._cluster.calls.pop(e.call, None):
-            self._see_end_of_call(call, None, e)
-
-    def _see_end_of_call(self, call: Call, reply: Message | None, e: j.OfCall) -> None:
-        self._terms.see_end_of_call(call, e)
-        if self._cluster.is_live(e):
-            self._timers.see_end_of_call(call, reply, e)
-
-    def _see_delivered(self, e: j.Delivered) -> None:
-        call = self._cluster.calls.pop(e.call, None)
-        if call is None:
-            return
-        reply = self._cluster.read_reply(call, e.reply)
-        if call.kind == "vote":
-            self._elections.see_reply(call, reply)
-        if call.began is None:
-            return
-        self._see_end_of_call(call, reply, e)
-        if reply.says_more:
-            self._commitment.may_know(e, self._commitment.may_be_known_to(call.sent.to))
-        term = max(reply.term or 0, 0)
-        self._cluster.first_seen.setdefault(term, e.number)
-        if term:
-            self._terms.see_term_in_reply(call)
-        if call.kind not in PAPER_KINDS or not call.term or reply.sent is None:
-            return
-        self._terms.see_reply(call, call.began, reply, e)
-        if term > call.term:
-            return  # a refusal, even if it says success: some handlers set the term before they step down
-        if call.kind == "vote" and reply.votegranted:
-            self._see_vote(call, call.began, e)
-        elif call.leader is not None:
-            self._see_reply_to_leader(call, call.began, call.leader, reply, e)
-
-    def _see_vote(self, call: Call, began: j.Began, e: j.Delivered) -> None:
-        voter, candidate = call.sent.to, call.sent.server
-        self._elections.see_vote(call, began, e)
-        self._commitment.check_vote(call, e)
-        if self._cluster.durable and voter != candidate:
-            self._storage.check_vote(voter, candidate, call.term, began, e)
-
-    def _see_reply_to_leader(self, call: Call, began: j.Began, leader: Leader, reply: Message, e: j.Delivered) -> None:
-        self._commitment.see_reply(call, leader, reply, e)
-        last = call.args.last
-        if not reply.success or last is None:
-            return
-        if self._commitment.see_success(call, last, leader, reply, e) and self._cluster.durable:
-            self._storage.check_entry(call.sent.to, last, leader, began, e)
-
-    # --- the service ---
-
-    def _see_asked(self, e: j.Asked) -> None:
-        self._terms.see_asked(e)
-
-    def _see_said(self, e: j.Said) -> None:
-        if e.term is not None and self._cluster.is_live(e):
-            self._cluster.first_seen.setdefault(e.term, e.number)
-            if e.leads:
-                self._elections.see_claim(e.term, e)
-            else:
-                self._timers.see_not_leading(e.term, e)
-        self._terms.see_said(e)
-
-    def _see_took(self, e: j.Took) -> None:
-        self._logs.see_took(e)
-
-    def _see_applied(self, e: j.Applied) -> None:
-        if self._cluster.is_live(e) and type(e.index) is int:
-            self._logs.see_applied(e)
-            self._commitment.see_applied(e)
-            self._applying.see_applied(e)
-
-    def _see_made_snapshot(self, e: j.MadeSnapshot | j.AppliedSnapshot) -> None:
-        if type(e.index) is int:
-            self._cluster.snapshot_of[e.server] = max(self._cluster.snapshot_of[e.server], e.index)
-
-    def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        self._see_made_snapshot(e)
-        if self._cluster.is_live(e) and type(e.index) is int:
-            self._applying.see_applied_snapshot(e)
+    def leader(self) -> int | None:
+        """The server that has sent as leader of the newest term, or None if no message showed that."""
+        return self._checked().leader

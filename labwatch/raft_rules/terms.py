@@ -127,7 +127,7 @@ class Terms:
         Some solutions set the term only in refusals, so `see_end` decides. Such a Raft can be safe: an old leader
         learns the newer term from later requests.
         """
-        if call.kind not in self._missing_terms and self._cluster.reply_fields(call).has("term"):
+        if call.kind not in self._missing_terms and call.reply_fields.has("term"):
             self._missing_terms[call.kind] = (
                 f"server {call.sent.to} was in term {call.newer_term} and answered a {call.sent.request.method} of "
                 f"term {call.term} with Term 0 at {time_of(e)}"

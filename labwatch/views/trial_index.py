@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Any
 
 from labrpc import Loss
 from labwatch import journal as j
-from labwatch.message_fields import Fields, Message, kind_of
+from labwatch.message_fields import Fields, Message, Vocabulary
 from labwatch.raft_rules import Broken
+from labwatch.recognition import recognise
 from labwatch.source.code_places import Places
 from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source
 
@@ -174,7 +175,9 @@ class TrialIndex:
         self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
         if evidence.error is not None:
             self.errors.append(evidence.error.text)
-        for event in list(evidence.journal.events):
+        events = list(evidence.journal.events)
+        self.vocabulary = Vocabulary(recognise(events))
+        for event in events:
             if isinstance(event, j.End):
                 break
             self.end = event.time
@@ -239,9 +242,10 @@ class TrialIndex:
             case j.Ended():
                 call.handled = event.time
                 if event.reply is not None:
-                    request, kind = call.sent.request, kind_of(call.sent.request.method)
+                    request, kind = call.sent.request, self.vocabulary.kind_of(call.sent.request.method)
                     kind = f"{kind} reply" if kind in HANDLERS else kind
-                    call.answer = self.fields_of(request.reply_type, kind).read(event.reply)
+                    fields = self._note_class(request.reply_type, kind, self.vocabulary.reply_of(request))
+                    call.answer = fields.read(event.reply)
             case j.HeldBack():
                 self.replies_are_reordered = True
             case j.Delivered():
@@ -255,7 +259,8 @@ class TrialIndex:
                 call.lost, call.ended = event.why, event.time
 
     def _sent(self, e: j.Sent) -> None:
-        fields = self.fields_of(e.request.args_type, kind_of(e.request.method))
+        kind = self.vocabulary.kind_of(e.request.method)
+        fields = self._note_class(e.request.args_type, kind, self.vocabulary.args_of(e.request))
         message = fields.read(e.request.args)
         entries, commit = message.entries or (), message.leadercommit or 0
         call = self.calls[e.call] = Call(e, fields.kind, message, message.term, message.prevlogindex, entries, commit)
@@ -292,13 +297,11 @@ class TrialIndex:
         found = [(call, call.began) for call in self.calls.values() if call.began and call.kind in kinds]
         return sorted(found, key=lambda pair: pair[1].number)
 
-    def fields_of(self, cls: type, kind: str) -> Fields:
-        found = self.classes.get((cls, kind))
-        if found is None:
-            found = self.classes[cls, kind] = Fields(cls, kind)
-            if found.own:
-                self.own_fields.add(kind)
-        return found
+    def _note_class(self, cls: type, kind: str, fields: Fields) -> Fields:
+        self.classes[cls, kind] = fields
+        if fields.own:
+            self.own_fields.add(kind)
+        return fields
 
     def has_field(self, kind: str, name: str) -> bool:
         """Whether every class for this kind of message has the paper's field `name`."""
@@ -306,7 +309,7 @@ class TrialIndex:
 
     def entries(self, call: Call) -> Iterator[tuple[int, int | None, Any]]:
         """The index, term and command of each entry in AppendEntries, if they have the paper's names."""
-        names = self.fields_of(call.sent.request.args_type, call.kind).entry
+        names = self.vocabulary.args_of(call.sent.request).entry
         if names is not None and names.has("command") and call.previous is not None and not self.counts_from_snapshots:
             for index, data in enumerate(call.entries, call.previous + 1):
                 entry = names.decode(data)

@@ -53,7 +53,8 @@ def one_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def submissions(tmp_path: Path) -> list[str]:
     """A correct Raft, one that votes twice, and one with an unusual field name."""
-    for name, source in (("right", PLAIN), ("twice", VOTES_TWICE), ("names", PLAIN.replace("CandidateId", "Asker"))):
+    names = PLAIN.replace("CandidateId", "Asker").replace("currentTerm, self.me, len", "currentTerm, self.me + 9, len")
+    for name, source in (("right", PLAIN), ("twice", VOTES_TWICE), ("names", names)):
         (tmp_path / f"{name}.py").write_text(source)
     return [str(tmp_path / f"{name}.py") for name in ("right", "twice", "names")]
 
@@ -73,9 +74,7 @@ def test_broken_rules_cost_no_points_by_default(
     assert grades["right"]["look"] == []
     assert "voted for" in grades["twice"]["look"][0]
     assert "RequestVote, rule 2)" in grades["twice"]["look"][0]
-    assert any(
-        "no field like CandidateId in RequestVoteArgs" in what for what in grades["names"]["tests"][0]["unchecked"]
-    )
+    assert any("is recognised as CandidateId" in what for what in grades["names"]["tests"][0]["unchecked"])
     assert [sum(t["broken"] for t in grades[name]["tests"]) > 0 for name in grades] == [False, False, True]
     lines = capsys.readouterr().out.splitlines()
     begin = next(number for number, line in enumerate(lines) if line.startswith("submission"))

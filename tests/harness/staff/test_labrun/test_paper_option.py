@@ -51,12 +51,20 @@ def test_correct_raft_passes_with_paper_option(lab: Lab, how: tuple[str, ...]) -
     result.assert_outcomes(passed=10 if "--sim" in how else 1)
 
 
+def with_unknown_commit_field() -> str:
+    """A correct Raft that sends, in place of LeaderCommit, the first index that is not committed."""
+    source = (BROKEN / "_plain.py").read_text().replace("entries, self.commitIndex", "entries, self.commitIndex + 1")
+    source = source.replace("args.LeaderCommit", "args.Open - 1").replace("LeaderCommit", "Open")
+    return f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+
+
 @pytest.mark.parametrize("how", ["--sim", "--isolate"])
 def test_missing_message_field_is_reported_as_not_checked(lab: Lab, how: str) -> None:
-    lab.solution((REPOSITORY / "raft/raft.py").read_text().replace("LeaderCommit", "Known"))
+    lab.solution(with_unknown_commit_field())
     result = lab.run("-m", "2B", "-k", "BasicAgree", how, "--paper", "--raft", "raft.py")
     result.assert_outcomes(passed=1)
-    result.stdout.re_match_lines([r"  paper: not checked: no field like LeaderCommit in AppendEntriesArgs"])
+    reason = "because no field of AppendEntriesArgs is recognised as LeaderCommit; use this name"
+    result.stdout.fnmatch_lines([f"  paper: not checked: commitment, {reason}"])
 
 
 @pytest.mark.parametrize("trials", [1, 2])

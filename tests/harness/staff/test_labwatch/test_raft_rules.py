@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -551,7 +550,7 @@ def test_previous_index_may_count_from_the_snapshot(led_trial: FakeTrial, leader
         led_trial.call(0, 1, args, PlainReply(1, True), method="AppendEntries")
     args = AppendEntriesAfterSnapshot(1, 0, 3, 1, [], 0, 2, 4 * base)
     led_trial.call(0, 1, args, PlainReply(1, True), method="AppendEntries")
-    assert led_trial.monitor._logs.trusts_indices
+    assert led_trial.monitor._dispatcher._logs.trusts_indices
     led_trial.journal.made_snapshot(0, 1, 1, b"s")
     args = AppendEntriesAfterSnapshot(1 + leader, leader, 0, 1, entries[1:], 0, 3, 1 + base)
     led_trial.call(leader, 1, args, PlainReply(1 + leader, True), method="AppendEntries")
@@ -821,7 +820,7 @@ def test_match_index_acknowledges_all_received_entries(trial: FakeTrial) -> None
     trial.save(1)
     trial.answer(heartbeat, MatchReply(1, True, 1))
     trial.call(0, 2, appending(0, 1, commit=1), MatchReply(1, True, 0))
-    assert trial.monitor._logs.trusts_indices
+    assert trial.monitor._dispatcher._logs.trusts_indices
     assert not trial.broken  # nor is an entry unsaved: that success acknowledged none
 
 
@@ -834,7 +833,7 @@ def test_match_index_acknowledges_entries_without_success(led_trial: FakeTrial, 
     led_trial.send(0, 2, appending(0, 1, commit=1), MatchReply)
     led_trial.call(0, 1, appending(0, 1, prev=1, entries="1b"), MatchReply(1, False, 2))
     led_trial.send(0, 2, appending(0, 1, commit=2), MatchReply)
-    assert led_trial.monitor._logs.trusts_indices
+    assert led_trial.monitor._dispatcher._logs.trusts_indices
     assert not led_trial.broken
 
 
@@ -914,7 +913,8 @@ def test_additional_rpc_method_disables_commit_checks(led_trial: FakeTrial) -> N
     led_trial.append(0, 2, 1, commit=1, saves=False)
     assert not led_trial.broken
     assert led_trial.monitor.unchecked == [
-        "not checked: commitment and saved entries, because servers also call Raft.Ack"
+        "not checked: commitment and saved entries, because servers also call Raft.Ack; call only RequestVote, "
+        "AppendEntries and InstallSnapshot"
     ]
 
 
@@ -1068,7 +1068,9 @@ def test_missing_message_field_is_reported_once(trial: FakeTrial) -> None:
     for candidate in (0, 1, 0):
         trial.call(candidate, 2, RequestVoteArgs(5, candidate), reply(5, True))
     assert not trial.broken
-    assert trial.monitor.unchecked == ["not checked: no field like VoteGranted in VoteReply"]
+    assert trial.monitor.unchecked == [
+        "not checked: votes, because no field of VoteReply is recognised as VoteGranted; use this name"
+    ]
 
 
 def test_voted_may_mean_a_vote_for_another_server(trial: FakeTrial) -> None:
@@ -1093,7 +1095,10 @@ def test_missing_log_fields_are_reported_only_with_a_log(trial: FakeTrial) -> No
     trial.call(0, 1, heartbeat(1, 0), PlainReply(1, True))
     assert trial.monitor.unchecked == []
     trial.offer(0, "a", 1, 1)
-    assert "not checked: no field like LeaderCommit in AppendEntriesArgs" in trial.monitor.unchecked
+    assert trial.monitor.unchecked == [
+        "not checked: logs and commitment, because no field of AppendEntriesArgs is recognised as PrevLogIndex or "
+        "PrevLogTerm or Entries or LeaderCommit; use these names"
+    ]
 
 
 def test_logs_without_previous_index_have_one_reason(trial: FakeTrial) -> None:
@@ -1106,7 +1111,9 @@ def test_logs_without_previous_index_have_one_reason(trial: FakeTrial) -> None:
         trial.call(
             sender, 2, args(1 + sender, sender, 0, 0, [LogEntry(1, "a")]), PlainReply(1, True), method="AppendEntries"
         )
-    assert trial.monitor.unchecked == ["not checked: no field like PrevLogIndex in AppendArgs"]
+    assert trial.monitor.unchecked == [
+        "not checked: logs, because no field of AppendArgs is recognised as PrevLogIndex; use this name"
+    ]
 
 
 def test_additional_vote_field_disables_vote_checks(trial: FakeTrial) -> None:
@@ -1117,7 +1124,8 @@ def test_additional_vote_field_disables_vote_checks(trial: FakeTrial) -> None:
     trial.call(1, 2, args(4, 1), RequestVoteReply(5, False))
     assert not trial.broken
     assert trial.monitor.unchecked == [
-        "not checked: votes, because RequestVoteArgs has PreVote, which is not in Figure 2"
+        "not checked: votes, because RequestVoteArgs has PreVote, which is not in Figure 2; remove it, or send "
+        "PreVotes by a method PreVote"
     ]
 
 
@@ -1316,7 +1324,8 @@ def test_variant_of_reference_raft_breaks_no_rule(tmp_path: Path, variant: str, 
 
 
 UNCHECKED = {
-    "prevote_by_flag": "votes, because RequestVoteArgs has PreVote, which is not in Figure 2",
+    "prevote_by_flag": "votes, because RequestVoteArgs has PreVote, which is not in Figure 2; remove it, or send "
+    "PreVotes by a method PreVote",
     "group_commit": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
 }
 
@@ -1354,10 +1363,6 @@ def test_whole_raft_in_snake_case_is_checked(tmp_path: Path) -> None:
     assert (run.failure, run.monitor.broken, run.monitor.unchecked) == (None, [], [])
 
 
-def with_another_method(source: str) -> str:
-    return source.replace('"Raft.AppendEntries"', '"Raft.Replicate"').replace("def AppendEntries(", "def Replicate(")
-
-
 def nested(source: str) -> str:
     """Wrap the arguments in another message."""
     wrapped = "@dataclass\nclass Wrapped:\n    Body: AppendEntriesArgs = field(default_factory=AppendEntriesArgs)\n\n\n"
@@ -1368,27 +1373,12 @@ def nested(source: str) -> str:
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize(
-    ("change", "unchecked"),
-    [
-        (
-            with_another_method,
-            {
-                "not checked: commitment and saved entries, because servers also call Raft.Replicate",
-                "not checked: logs, because no AppendEntries had an entry at the index that Start returned",
-            },
-        ),
-        (nested, {"not checked: no field like Term in Wrapped", "not checked: no field like PrevLogIndex in Wrapped"}),
-    ],
-)
-def test_unusual_messages_are_reported_as_not_checked(
-    tmp_path: Path, change: Callable[[str], str], unchecked: set[str]
-) -> None:
-    plain = (BROKEN / "_plain.py").read_text()
-    assert change(plain) != plain
+def test_nested_message_is_reported_as_not_checked(tmp_path: Path) -> None:
     raft = tmp_path / "other.py"
-    raft.write_text(change(plain) + "\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    raft.write_text(nested((BROKEN / "_plain.py").read_text()) + "\n\ndef Make(*args):\n    return make(Raft, *args)\n")
     for test in ("TestReElection2A", "TestRejoin2B"):
         run = observe_trial(raft, test, seed=1)
         assert (run.failure, run.monitor.broken, run.monitor.warnings) == (None, [], [])
-    assert unchecked <= set(run.monitor.unchecked)
+    assert run.monitor.unchecked[0] == (
+        "not checked: leaders and their logs, because no field of Wrapped is recognised as Term; use this name"
+    )

@@ -36,7 +36,6 @@ REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has 
 
 UNCHECKED = {  # the rules about logs that do not apply to a style
     "events": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
-    "timers": "the contents of logs, because the entries of AppendEntriesArgs have no dataclass with Term and Command",
 }
 
 

@@ -1,0 +1,189 @@
+"""Read the paper's fields from the encoded messages of a solution's class."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import typing
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+
+import labgob
+from labwatch.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of, plainly
+
+MAX_CACHED = 200  # decoded messages of a class
+
+
+class Message(msgspec.Struct, frozen=True, gc=False):
+    """A decoded message. A field of the paper is None if the class does not have it, or has it with another type."""
+
+    sent: dict[str, Any] | None = None  # by the names in the class. Log entries stay encoded; None: not decodable
+    says_more: bool = False  # whether a field that the paper does not have was set
+    term: int | None = None
+    candidateid: int | None = None
+    lastlogindex: int | None = None
+    lastlogterm: int | None = None
+    votegranted: bool | None = None
+    prevlogindex: int | None = None
+    prevlogterm: int | None = None
+    entries: list[msgspec.Raw] | None = None
+    leadercommit: int | None = None
+    success: bool | None = None
+    lastincludedindex: int | None = None
+    lastincludedterm: int | None = None
+    command: Any = None  # of a log entry
+
+    @property
+    def last(self) -> int | None:
+        """The index of the last entry in AppendEntries, or PrevLogIndex if it has none."""
+        return None if self.prevlogindex is None or self.entries is None else self.prevlogindex + len(self.entries)
+
+
+TYPES = {"votegranted": bool, "success": bool, "entries": list, "command": None}  # None: any. Other fields are int
+
+_COMPARABLE = (int, float, str, bytes, tuple, frozenset)  # comparing other defaults could run code of the solution
+
+
+Key = str | int  # the name of a field, or a position in a log entry that is a tuple
+
+
+class Fields:
+    """Finds the paper's fields in the messages of one class.
+
+    known   the keys of fields whose names do not tell, by their names in FIGURE. Those of log entries are called
+            "entry term" and "entry command"
+    """
+
+    def __init__(self, cls: type, kind: str, known: Mapping[str, Key] | None = None) -> None:
+        known = known or {}
+        self.name = cls.__name__
+        self._figure = kind
+        self.entry: Fields | None = None  # the fields of log entries
+        self.defaults: dict[Key, Any] = {
+            f.name: f.default if issubclass(type(f.default), _COMPARABLE) else None for f in _fields(cls)
+        }
+        # By name in FIGURE:
+        self.keys = _named(list(map(str, self.defaults)), kind) | {n: known[n] for n in FIGURE[kind] if n in known}
+        self._readers = [
+            (name, key, self.defaults.get(key), TYPES.get(name, int))
+            for name, key in self.keys.items()
+            if name in Message.__struct_fields__
+        ]
+        # The fields that the paper does not have, with their defaults:
+        self.own = [(str(key), default) for key, default in self.defaults.items() if key not in self.keys.values()]
+        self._numbers: dict[str, dict[Any, str] | None] = defaultdict(dict)  # for `offset`; None: a counter
+        self.kind = "other" if kind == "vote" and self.own else kind  # it may be another request, such as a PreVote
+        self._keeping_entries: Callable[[Any], dict[Any, Any]] | None = None
+        if "entries" in self.keys:
+            entries = str(self.keys["entries"])
+            of_entries = {name: known[f"entry {name}"] for name in FIGURE["entry"] if f"entry {name}" in known}
+            if entry := _class_of_entries(cls, entries) or (tuple if of_entries else None):
+                self.entry = Fields(entry, "entry", of_entries)
+            self._keeping_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
+        self.read = functools.lru_cache(MAX_CACHED)(self.decode)  # most messages are heartbeats, and equal
+
+    def has(self, name: str) -> bool:
+        return name in self.keys
+
+    @property
+    def missing(self) -> list[str]:
+        """The paper's fields that the rules need, and that are not known in this class."""
+        return [name for name in FIGURE[self._figure] if name not in self.keys and name not in UNUSED_FIELDS]
+
+    def offset(self, message: Message, has_snapshots: bool) -> str | None:
+        """Return the name of a field that may say from where the message's indices count, or None.
+
+        Some leaders count from the end of their snapshot, and send this end, or an index that counts from the beginning
+        of the log, in a field that the paper does not have. Before the first snapshot, this number is the same in all
+        messages with the same indices; a counter is not. This needs all messages in their order.
+        """
+        for name, default in self.own if self.has("prevlogindex") else ():
+            value, known = (message.sent or {}).get(name, default), self._numbers[name]
+            if known is not None and type(value) not in (bool, str, bytes):
+                number = repr(value)  # or a dataclass that contains it
+                if has_snapshots and {number} != set(known.values()):
+                    return name
+                if known.setdefault((message.prevlogindex, message.last), number) != number:
+                    self._numbers[name] = None
+        return None
+
+    def decode(self, data: bytes | msgspec.Raw) -> Message:
+        sent = self._decode_fields(data)
+        if sent is None:
+            return Message()
+        values: dict[str, Any] = {}
+        for name, key, default, kind in self._readers:
+            value = sent.get(key, default)  # a field with its zero value is not sent
+            if kind is list and not value:
+                values[name] = []  # a heartbeat may have an empty tuple or None there
+            elif kind is None or type(value) is kind:
+                values[name] = value
+        for name, default in self.own:
+            value = sent.get(name, default)
+            if value != default and (value or default):  # a default may be unknown
+                return Message(sent, True, **values)
+        return Message(sent, False, **values)
+
+    def _decode_fields(self, data: bytes | msgspec.Raw) -> dict[Any, Any] | None:
+        if self._keeping_entries is not None:
+            with contextlib.suppress(Exception):  # of msgspec: the entries are no list, or the data is damaged
+                return self._keeping_entries(data)
+        try:
+            sent = labgob.decode_plain(data)
+        except labgob.LabgobError:
+            return None
+        if self.kind == "entry" and type(sent) in (tuple, list):
+            return dict(enumerate(sent))
+        return sent if type(sent) is dict else None
+
+
+_plain_decoder = functools.lru_cache(maxsize=64)(labgob.plain_decoder)  # each trial in virtual time has new classes
+
+
+def _named(names: list[str], kind: str) -> dict[str, Key]:
+    """Find the fields whose names tell their meaning. If several names have the same meaning, none of them counts."""
+    meanings = [meaning_of(name, kind) for name in names]
+    found: dict[str, Key] = {
+        meaning: name
+        for name, meaning in zip(names, meanings, strict=True)
+        if meaning in FIGURE[kind] and meanings.count(meaning) == 1
+    }
+    unknown = (name for name, meaning in zip(names, meanings, strict=True) if not meaning)
+    if kind == "append" and any(plainly(name).endswith("term") for name in unknown):
+        found.pop("term", None)  # one of the two terms may be an entry's
+    return found
+
+
+def unsent(cls: type) -> dict[str, Any]:
+    """The fields of a message that are not sent while they hold their zero value, with that value as in JSON."""
+    empty: dict[Any, Any] = {list: [], tuple: [], set: [], frozenset: [], dict: {}, bytes: ""}  # as JSON
+    found: dict[str, Any] = {}
+    for f in _fields(cls):
+        if f.default_factory in empty:
+            found[f.name] = empty[f.default_factory]
+        elif type(f.default) in (bool, int, float, str, type(None), bytes, tuple, frozenset) and not f.default:
+            found[f.name] = empty.get(type(f.default), f.default)
+    return found
+
+
+def _fields(cls: type) -> list[dataclasses.Field[Any]]:
+    """The fields of a message that are sent."""
+    return [f for f in dataclasses.fields(cls) if not f.name.startswith("_")] if dataclasses.is_dataclass(cls) else []
+
+
+def _class_of_entries(cls: type, name: str) -> type | None:
+    """The dataclass of the log entries in a field of AppendEntries, according to its annotation."""
+    # Resolve this annotation only, which is fast, with a method's globals: a world's modules may be gone.
+    fields = {c: vars(c).get("__dataclass_fields__", {}).get(name) for c in cls.__mro__}
+    owner = [c for c, field in fields.items() if field is fields[cls]][-1]  # other classes inherit the field
+    alone = SimpleNamespace(__annotations__={name: fields[cls].type})
+    made_in = getattr(vars(owner).get("__init__"), "__globals__", None)
+    try:
+        return labgob.dataclass_in(typing.get_type_hints(alone, made_in)[name])
+    except Exception:  # the solution can write anything there
+        return None

@@ -1,0 +1,274 @@
+"""Read the events of a trial, and pass them to the rules."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from labwatch import journal as j
+from labwatch.message_fields import Fields, Message, Vocabulary
+from labwatch.raft_rules.applying import Applying
+from labwatch.raft_rules.cluster import PAPER_KINDS, Call, Cluster, Leader
+from labwatch.raft_rules.commitment import Commitment
+from labwatch.raft_rules.elections import Elections
+from labwatch.raft_rules.findings import Broken, Findings
+from labwatch.raft_rules.logs import Logs
+from labwatch.raft_rules.methods import Method, Methods
+from labwatch.raft_rules.storage import Storage
+from labwatch.raft_rules.terms import Terms
+from labwatch.raft_rules.timers import Timers
+from labwatch.raft_rules.traffic import Traffic
+
+
+class Dispatcher:
+    """Checks the rules on one trial, with the names in `vocabulary`. Monitor describes the other arguments."""
+
+    def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool) -> None:
+        self.findings = findings = Findings()
+        self.methods = Methods(vocabulary, findings)
+        self._cluster = cluster = Cluster(durable=durable, virtual=virtual)
+        self.bytes = 0  # of the messages so far
+        self._elections = Elections(cluster, findings)
+        self._terms = Terms(cluster, findings)
+        self._logs = logs = Logs(cluster, findings)
+        self._commitment = Commitment(cluster, logs, findings)
+        self._applying = Applying(cluster, logs, findings)
+        self._storage = Storage(cluster, logs, findings)
+        self._timers = Timers(cluster, findings)
+        self._traffic = Traffic(findings)
+        self._handlers: dict[type, Callable[[Any], None]] = {  # empty when the monitor has stopped
+            kind: getattr(self, f"_see_{name}") for kind, name in j.KINDS.items() if hasattr(self, f"_see_{name}")
+        }
+
+    @property
+    def broken(self) -> list[Broken]:
+        uncertain = {"vote for an older log", "entry not saved"} if not self._commitment.trusts_successes else ()
+        return [broken for rule, broken in self.findings.violations.items() if rule not in uncertain]
+
+    @property
+    def leader(self) -> int | None:
+        return max(self._cluster.leaders)[1] if self._cluster.leaders else None
+
+    @property
+    def unchecked(self) -> list[str]:
+        has_log = bool(self._logs.starts)
+        reasons = [reason for reason, is_for_logs in self.findings.unchecked.items() if has_log or not is_for_logs]
+        reasons += self.methods.unknown(has_log)
+        if has_log and self._logs.trusts_indices is None and self.methods.can_read_logs():
+            reasons.append("not checked: logs, because no AppendEntries had an entry at the index that Start returned")
+        return reasons
+
+    @property
+    def kinds(self) -> tuple[type[j.Event], ...]:
+        """The events that `see` needs."""
+        return tuple(self._handlers)
+
+    def see(self, events: Iterable[j.Event]) -> None:
+        """Check the next events. The monitor needs all events of these kinds, in their order."""
+        for event in events:
+            if handler := self._handlers.get(type(event)):
+                handler(event)
+
+    # --- servers ---
+
+    def _see_begin(self, e: j.Begin) -> None:
+        self._cluster.n = e.servers
+
+    def _see_end(self, e: j.End) -> None:
+        self._terms.see_end()
+        self._handlers.clear()
+
+    def _see_start(self, e: j.Start) -> None:
+        if e.incarnation > 1 and not self._cluster.durable:
+            reason = "parts 2A and 2B do not require saved state"
+            self.findings.skip(f"events after the restart of a server, because {reason}")
+            self._handlers.clear()
+        self._cluster.live[e.server] = e.incarnation
+        self._commitment.see_start(e)
+        self._applying.see_start(e)
+        self._timers.see_start(e)
+
+    def _see_crash(self, e: j.Crash) -> None:
+        self._cluster.live.pop(e.server, None)
+        self._terms.see_crash(e)
+
+    def _see_saved(self, e: j.Saved) -> None:
+        self._storage.see_saved(e)
+        if self._cluster.is_live(e):
+            self._applying.see_saved(e)
+
+    # --- requests ---
+
+    def _see_sent(self, e: j.Sent) -> None:
+        cluster = self._cluster
+        self.bytes += len(e.request.args)
+        method = self.methods.of(e.request)
+        fields = method.args
+        args = fields.read(e.request.args)
+        kind = self._kind_of_request(method, args, e)
+        term = max(args.term or 0, 0)  # terms begin at 1; a field with other values has another meaning
+        cluster.first_seen.setdefault(term, e.number)
+        self._terms.see_call(term, e)
+        leader = None
+        if cluster.is_live(e):
+            self._timers.see_sent(kind, term, e)
+        if term and cluster.is_live(e):
+            if kind == "vote":
+                self._see_request_for_vote(args, term, e)
+            elif kind in PAPER_KINDS:
+                leader = self._leader_of(term, e)
+                self._see_request_of_leader(fields, args, leader, e)
+            else:
+                self._storage.see_prevote(term, e)
+            if kind in PAPER_KINDS:
+                cluster.term_sent[e.server] = max(cluster.term_sent[e.server], term)
+        commit = self._commitment.may_be_known_to(e.server) if args.says_more else 0
+        cluster.calls[e.call] = Call(e, kind, term, args, method.reply, leader, max(commit, args.leadercommit or 0))
+
+    def _kind_of_request(self, method: Method, args: Message, e: j.Sent) -> str:
+        """Return a key of FIGURE, and note which rules this request leaves unchecked."""
+        fields = method.args
+        if fields.kind == "vote" and args.candidateid != e.server:
+            if fields.has("candidateid"):
+                self.findings.skip(f"votes, because CandidateId in {fields.name} is not the candidate's index in peers")
+            return "other"
+        if method.is_unknown:
+            self._cluster.calls_other_methods = True
+        return fields.kind
+
+    def _see_request_for_vote(self, args: Message, term: int, e: j.Sent) -> None:
+        self._logs.see_candidate(args)
+        self._elections.see_request(term, e)
+        if term > self._cluster.term_sent[e.server]:
+            self._terms.see_election(term, e)
+            self._applying.see_election(term, args, e)
+
+    def _leader_of(self, term: int, e: j.Sent) -> Leader:
+        leader = self._cluster.leaders.get((term, e.server))
+        if leader is None:
+            leader = self._cluster.leaders[term, e.server] = Leader(e.server, term)
+            self._elections.see_new_leader(term, e)
+            self._commitment.see_new_leader(leader)
+        return leader
+
+    def _see_request_of_leader(self, fields: Fields, args: Message, leader: Leader, e: j.Sent) -> None:
+        if fields.kind == "install":
+            self._traffic.see_snapshot(args, leader, e)
+            return
+        self._logs.see_append(args, fields, leader, e)
+        if args.last is None:
+            return
+        if not args.entries:
+            self._traffic.see_heartbeat(args.leadercommit, e)
+        if args.leadercommit is not None:
+            self._commitment.check_commit(leader, args.leadercommit, e)
+
+    def _see_began(self, e: j.Began) -> None:
+        cluster = self._cluster
+        call = cluster.calls.get(e.call)
+        if call is None:
+            return
+        call.began = e
+        self._commitment.may_know(e, call.commit)
+        self._timers.see_began(call, e)
+        if call.kind in ("append", "install"):
+            self._applying.see_began(call, e)
+        if call.kind in PAPER_KINDS and cluster.term_sent[e.server] > call.term > 0:
+            call.newer_term = cluster.term_sent[e.server]
+        if call.args.lastincludedindex is not None:
+            cluster.snapshot_of[e.server] = max(cluster.snapshot_of[e.server], call.args.lastincludedindex)
+
+    # --- replies ---
+
+    def _see_ended(self, e: j.Ended) -> None:
+        """Only warnings look at replies that may never be delivered, and only at those of live instances."""
+        self.bytes += len(e.reply or b"")
+        call = self._cluster.calls.get(e.call)
+        if call and call.began and e.reply and call.term and self._cluster.is_live(call.began):
+            reply = call.reply_fields.read(e.reply)
+            self._terms.see_handled(call, call.began, reply, e)
+            self._timers.see_handled(call, call.began, reply)
+            if call.kind == "append" and reply.success:
+                self._applying.see_success(call, call.began)
+
+    def _see_lost(self, e: j.Lost) -> None:
+        if call := self._cluster.calls.pop(e.call, None):
+            self._see_end_of_call(call, None, e)
+
+    def _see_end_of_call(self, call: Call, reply: Message | None, e: j.OfCall) -> None:
+        self._terms.see_end_of_call(call, e)
+        if self._cluster.is_live(e):
+            self._timers.see_end_of_call(call, reply, e)
+
+    def _see_delivered(self, e: j.Delivered) -> None:
+        call = self._cluster.calls.pop(e.call, None)
+        if call is None:
+            return
+        reply = call.reply_fields.read(e.reply)
+        if call.kind == "vote":
+            self._elections.see_reply(call, reply)
+        if call.began is None:
+            return
+        self._see_end_of_call(call, reply, e)
+        if reply.says_more:
+            self._commitment.may_know(e, self._commitment.may_be_known_to(call.sent.to))
+        term = max(reply.term or 0, 0)
+        self._cluster.first_seen.setdefault(term, e.number)
+        if term:
+            self._terms.see_term_in_reply(call)
+        if call.kind not in PAPER_KINDS or not call.term or reply.sent is None:
+            return
+        self._terms.see_reply(call, call.began, reply, e)
+        if term > call.term:
+            return  # a refusal, even if it says success: some handlers set the term before they step down
+        if call.kind == "vote" and reply.votegranted:
+            self._see_vote(call, call.began, e)
+        elif call.leader is not None:
+            self._see_reply_to_leader(call, call.began, call.leader, reply, e)
+
+    def _see_vote(self, call: Call, began: j.Began, e: j.Delivered) -> None:
+        voter, candidate = call.sent.to, call.sent.server
+        self._elections.see_vote(call, began, e)
+        self._commitment.check_vote(call, e)
+        if self._cluster.durable and voter != candidate:
+            self._storage.check_vote(voter, candidate, call.term, began, e)
+
+    def _see_reply_to_leader(self, call: Call, began: j.Began, leader: Leader, reply: Message, e: j.Delivered) -> None:
+        self._commitment.see_reply(call, leader, reply, e)
+        last = call.args.last
+        if not reply.success or last is None:
+            return
+        if self._commitment.see_success(call, last, leader, reply, e) and self._cluster.durable:
+            self._storage.check_entry(call.sent.to, last, leader, began, e)
+
+    # --- the service ---
+
+    def _see_asked(self, e: j.Asked) -> None:
+        self._terms.see_asked(e)
+
+    def _see_said(self, e: j.Said) -> None:
+        if e.term is not None and self._cluster.is_live(e):
+            self._cluster.first_seen.setdefault(e.term, e.number)
+            if e.leads:
+                self._elections.see_claim(e.term, e)
+            else:
+                self._timers.see_not_leading(e.term, e)
+        self._terms.see_said(e)
+
+    def _see_took(self, e: j.Took) -> None:
+        self._logs.see_took(e)
+
+    def _see_applied(self, e: j.Applied) -> None:
+        if self._cluster.is_live(e) and type(e.index) is int:
+            self._logs.see_applied(e)
+            self._commitment.see_applied(e)
+            self._applying.see_applied(e)
+
+    def _see_made_snapshot(self, e: j.MadeSnapshot | j.AppliedSnapshot) -> None:
+        if type(e.index) is int:
+            self._cluster.snapshot_of[e.server] = max(self._cluster.snapshot_of[e.server], e.index)
+
+    def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
+        self._see_made_snapshot(e)
+        if self._cluster.is_live(e) and type(e.index) is int:
+            self._applying.see_applied_snapshot(e)

@@ -1,0 +1,391 @@
+"""Recognise the paper's methods and fields by their values in a trial, if their names do not tell.
+
+    vocabulary = Vocabulary(recognise(journal.events))
+
+The harness knows some facts without reading a message: who sends it, which terms a server says that it leads, at which
+index Start has put a command, and which entries a server has applied. Each field of the paper agrees with these facts
+in its own way. A field of the solution is taken for it only if it agrees in every message of the trial, and if no field
+with other values does. Among fields with equal values the choice cannot matter, so their order in the class decides.
+
+A mistake in the solution can make a field disagree. Then the field stays unknown, and the rules say so.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import math
+from abc import ABC, abstractmethod
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import msgspec
+
+import labgob
+from labwatch import journal as j
+from labwatch.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
+from labwatch.message_fields.fields import Key
+
+MAX_CANDIDATES = 12  # unknown fields in a class. The search takes quadratic time
+MAX_SEND_TIME = 0.05  # s from the beginning of a term to its first RequestVote
+
+Column = list[Any]  # the values of one field in all messages of a table
+
+
+@dataclass(slots=True)
+class _Call:
+    sent: j.Sent
+    began: j.Began | None = None
+    ended: j.Ended | None = None
+    delivered: j.Delivered | None = None
+
+
+@dataclass
+class _Facts:
+    """The facts of a trial that do not depend on the names in messages."""
+
+    n: int = 0
+    calls: dict[str, list[_Call]] = field(default_factory=lambda: defaultdict(list))  # by method
+    led: dict[tuple[int, int], int] = field(default_factory=dict)  # by server and term: the first event that says so
+    started: dict[tuple[int, int], Any] = field(default_factory=dict)  # commands, by index and term
+    applied: list[j.Applied] = field(default_factory=list)
+    snapshots: set[int] = field(default_factory=set)  # their last indices
+
+    @classmethod
+    def of(cls, events: Iterable[j.Event]) -> _Facts:
+        facts = cls()
+        calls: dict[int, _Call] = {}
+        for e in events:
+            if type(e) is j.Sent:
+                facts.calls[e.request.method].append(calls.setdefault(e.call, _Call(e)))
+            elif isinstance(e, (j.Began, j.Ended, j.Delivered)) and e.call in calls:
+                setattr(calls[e.call], j.KINDS[type(e)], e)
+            elif isinstance(e, (j.Said, j.Took)) and e.leads and e.term is not None:
+                facts.led.setdefault((e.server, e.term), e.number)
+                if type(e) is j.Took and e.index is not None:
+                    facts.started[e.index, e.term] = e.command
+            elif type(e) is j.Applied and type(e.index) is int:
+                facts.applied.append(e)
+            elif isinstance(e, (j.MadeSnapshot, j.AppliedSnapshot)) and type(e.index) is int:
+                facts.snapshots.add(e.index)
+            elif type(e) is j.Begin:
+                facts.n = e.servers
+        return facts
+
+    def are_entries(self, indices: Column, terms: Column) -> bool:
+        """Whether each index and term is the beginning of the log, or an entry that Start has made."""
+        pairs = set(zip(indices, terms, strict=True))
+        return all(pair in self.started or pair in ((0, 0), (0, -1)) for pair in pairs)
+
+
+class _Table:
+    """Messages of one class, with a column for each field."""
+
+    def __init__(self, rows: Sequence[dict[Any, Any]], defaults: dict[Key, Any], named: dict[str, Key]) -> None:
+        self.columns = {key: [row.get(key, default) for row in rows] for key, default in defaults.items()}
+        self.keys = dict(named)  # by name in FIGURE
+        self.found: dict[str, Key] = {}  # those of them that `find` has added
+
+    @classmethod
+    def of(cls, fields: Fields, messages: Iterable[bytes]) -> _Table:
+        return cls([fields.read(data).sent or {} for data in messages], fields.defaults, fields.keys)
+
+    def __getitem__(self, name: str) -> Column:
+        return self.columns[self.keys[name]]
+
+    def has(self, name: str, kind: type = int) -> bool:
+        return name in self.keys and _all_are(kind, self[name])
+
+    def unknown(self) -> dict[Key, Column]:
+        return {key: column for key, column in self.columns.items() if key not in self.keys.values()}
+
+    def find(self, names: str, agree: Callable[..., bool], kind: type | None = int) -> None:
+        """Find fields for those of `names` that have none. `agree` takes a column for each name."""
+        missing = [name for name in names.split() if name not in self.keys]
+        free = [key for key, column in self.unknown().items() if kind is None or _all_are(kind, column)]
+        if not missing or len(free) > MAX_CANDIDATES:
+            return
+        if kind and not all(self.has(name, kind) for name in names.split() if name not in missing):
+            return
+        choices = (dict(zip(missing, keys, strict=True)) for keys in itertools.permutations(free, len(missing)))
+        matches = [c for c in choices if agree(*(self.columns[(self.keys | c)[name]] for name in names.split()))]
+        # A class that serves several methods has fields that this method never sets.
+        matches = [c for c in matches if any(any(self.columns[key]) for key in c.values())] or matches
+        values = [[self.columns[key] for key in choice.values()] for choice in matches]
+        if matches and values.count(values[0]) == len(values):
+            self.add(matches[0])
+
+    def add(self, keys: dict[str, Key]) -> None:
+        self.keys |= keys
+        self.found |= keys
+
+
+class _Method(ABC):
+    """The requests and replies of a method, on the assumption that it is of this kind."""
+
+    def __init__(self, calls: list[_Call], kind: str, facts: _Facts) -> None:
+        request = calls[0].sent.request
+        self.kind = kind
+        self.calls = calls
+        self.facts = facts
+        self.fields = Fields(request.args_type, kind)
+        self.args = _Table.of(self.fields, (call.sent.request.args for call in calls))
+        replies = {i: call.delivered.reply for i, call in enumerate(calls) if call.delivered and call.began}
+        self.answered = list(replies)  # the place in `calls` for each reply
+        self.replies = _Table.of(Fields(request.reply_type, f"{kind} reply"), replies.values())
+        self.senders = [call.sent.server for call in calls]
+        self.args.find("candidateid" if kind == "vote" else "leaderid", self.senders.__eq__)
+
+    def result(self) -> Recognised:
+        return Recognised(self.kind, self.args.found, self.replies.found)
+
+    def has_term(self) -> bool:
+        return self.args.has("term")
+
+    @abstractmethod
+    def is_term(self, terms: Column) -> bool:
+        """Whether these can be the terms of the requests."""
+
+    def is_confirmed(self) -> bool:
+        """Whether the terms of the requests show that the method is of this kind."""
+        return self.has_term() and self.is_term(self.args["term"])
+
+    def find_term(self) -> None:
+        if not any(type(value) is dict for column in self.args.unknown().values() for value in column):
+            self.args.find("term", self.is_term)  # otherwise the term may be inside a field
+
+    def exchanges(self, column: Column) -> Iterator[tuple[_Call, int, Any]]:
+        """Generate each answered Call, with the term of its request and the value from a column of the replies."""
+        terms = self.args["term"]
+        return ((self.calls[i], terms[i], value) for i, value in zip(self.answered, column, strict=True))
+
+    def is_reply_term(self, column: Column, elections: dict[int, float]) -> bool:
+        """A server answers with terms that exist, and never decrease. `elections` has the time when each term began.
+
+        It may adopt a term only after its reply, and may leave the field empty.
+        """
+        steps = []  # for the beginning and the end of each handler
+        for call, term, value in self.exchanges(column):
+            if call.began and call.ended:
+                if value and elections.get(value, math.inf) > call.ended.time + MAX_SEND_TIME:
+                    return False
+                instance = call.began.server, call.began.incarnation
+                steps += [(e.number, e is call.ended, instance, term, value) for e in (call.began, call.ended)]
+        known: dict[tuple[int, int], int] = defaultdict(int)
+        for _, has_ended, instance, term, value in sorted(steps):
+            if has_ended:
+                known[instance] = max(known[instance], value, 0 if self.kind == "vote" else term)
+            elif 0 < value < known[instance]:
+                return False
+        return not any(column) or any(value >= term for _, term, value in self.exchanges(column))
+
+
+class _Votes(_Method):
+    """RequestVote."""
+
+    def recognise(self) -> None:
+        self.find_term()
+        self.args.find("lastlogindex lastlogterm", self.facts.are_entries)
+        if self.has_term():
+            self.replies.find("votegranted", self._is_vote, bool)
+            self.replies.find("term", lambda column: self.is_reply_term(column, self.elections()))
+
+    def result(self) -> Recognised:
+        """A field that is the same in all requests, or names their receiver, cannot mark some of them as PreVotes."""
+        result, unknown = super().result(), self.args.unknown().values()
+        receivers = [call.sent.to for call in self.calls]
+        if unknown and self.is_confirmed():
+            result.is_real_vote = all(c == receivers or c.count(c[0]) == len(c) for c in unknown)
+        return result
+
+    def is_term(self, terms: Column) -> bool:
+        """Each leader has asked for votes in its term."""
+        return (
+            bool(self.facts.led)
+            and min(terms) > 0
+            and set(self.facts.led) <= set(zip(self.senders, terms, strict=True))
+        )
+
+    def _is_vote(self, column: Column) -> bool:
+        """A server has become leader with True from a majority, and False from too few to be the votes."""
+        answers: dict[tuple[int, int, bool], set[int]] = defaultdict(set)
+        for call, term, value in self.exchanges(column):
+            if call.sent.to != call.sent.server:
+                answers[call.sent.server, term, value].add(call.sent.to)
+        needed = self.facts.n // 2
+        return any(len(answers[*leader, True]) >= needed > len(answers[*leader, False]) for leader in self.facts.led)
+
+    def elections(self) -> dict[int, float]:
+        """By term: the time (s) of its first request."""
+        return {term: call.sent.time for call, term in zip(self.calls[::-1], self.args["term"][::-1], strict=True)}
+
+    def first_replies(self) -> dict[tuple[int, int], int]:
+        """By candidate and term: the number of the event in which it got its first reply."""
+        first: dict[tuple[int, int], int] = {}
+        for call, term in zip(self.calls, self.args["term"], strict=True):
+            if call.delivered:
+                key = call.sent.server, term
+                first[key] = min(call.delivered.number, first.get(key, call.delivered.number))
+        return first
+
+
+class _OfLeaders(_Method):
+    """AppendEntries or InstallSnapshot."""
+
+    def recognise(self, votes: _Votes | None) -> None:
+        self._first_replies = votes.first_replies() if votes and votes.has_term() else {}
+        self.find_term()
+        if self.kind == "install":
+            self.args.find("lastincludedindex lastincludedterm", self._is_end_of_snapshot)
+            self.args.find("data", any, bytes)
+        else:
+            self._find_log()
+        if votes and votes.has_term() and self.has_term():
+            self.replies.find("term", lambda column: self.is_reply_term(column, votes.elections()))
+            if self.kind == "append":
+                self.replies.find("success", self._is_success, bool)
+
+    def is_term(self, terms: Column) -> bool:
+        """Each sender has had replies to its RequestVote of that term, and some have already said that they lead it."""
+        sent = [((call.sent.server, term), call.sent.number) for call, term in zip(self.calls, terms, strict=True)]
+        follows_election = all(self._first_replies.get(leader, number) < number for leader, number in sent)
+        return follows_election and any(self.facts.led.get(leader, number) < number for leader, number in sent)
+
+    def _is_end_of_snapshot(self, indices: Column, terms: Column) -> bool:
+        return set(indices) <= self.facts.snapshots and self.facts.are_entries(indices, terms)
+
+    def _is_success(self, column: Column) -> bool:
+        """The first request finds an empty log, so it succeeds unless its term is old. A newer term is a refusal."""
+        if not column or not self.replies.has("term"):
+            return False
+        replies = zip(self.exchanges(column), self.replies["term"], strict=True)
+        answers = [(reply_term > term, value) for (_, term, value), reply_term in replies]
+        return (True, True) not in answers and next((value for is_old, value in answers if not is_old), False)
+
+    def _find_log(self) -> None:
+        self.args.find("entries", lambda column: any(column) and all(type(v) is list or not v for v in column), None)
+        if "entries" not in self.args.keys:
+            return
+        # The first and the last entry of each request, with the request's place in `calls` and their place in it:
+        self._places = [
+            (i, place) for i, entries in enumerate(self.args["entries"]) if type(entries) is list and entries
+            for place in {0, len(entries) - 1}
+        ]  # fmt: skip
+        entries = self._table_of_entries()
+        for _ in range(2):  # LeaderCommit and PrevLogIndex often look alike, until one of them is known
+            self.args.find(
+                "prevlogindex prevlogterm", lambda indices, terms: self._is_previous(indices, terms, entries)
+            )
+            self.args.find("leadercommit", self._is_commit)
+        if self._places and self.args.has("prevlogindex"):
+            entries.find("term command", self._match_start(self.args["prevlogindex"]), None)
+            self.args.found |= {f"entry {name}": key for name, key in entries.found.items()}
+
+    def _table_of_entries(self) -> _Table:
+        rows = [_parts(self.args["entries"][i][place]) for i, place in self._places]
+        entry = Fields(self.calls[0].sent.request.args_type, "append", self.args.found).entry
+        if entry is not None:
+            return _Table(rows, entry.defaults, entry.keys)
+        keys = dict.fromkeys(key for row in rows for key in row)
+        return _Table(rows, keys if len(keys) <= MAX_CANDIDATES else {}, {})
+
+    def _is_previous(self, indices: Column, terms: Column, entries: _Table) -> bool:
+        """PrevLogIndex and PrevLogTerm name an entry, and the entries after it have the commands that Start took."""
+        if not self.facts.are_entries(indices, terms):
+            return False
+        pairs = itertools.permutations(entries.columns.values(), 2)
+        return not self._places or any(itertools.starmap(self._match_start(indices), pairs))
+
+    def _match_start(self, previous: Column) -> Callable[[Column, Column], bool]:
+        """Return a check whether Start has put these commands, in these terms, after these values of PrevLogIndex."""
+        indices = [previous[i] + 1 + place for i, place in self._places]
+
+        def agree(terms: Column, commands: Column) -> bool:
+            return _all_are(int, terms) and all(
+                (index, term) in self.facts.started and _is_command(self.facts.started[index, term], command)
+                for index, term, command in zip(indices, terms, commands, strict=True)
+            )
+
+        return agree
+
+    def _is_commit(self, commits: Column) -> bool:
+        """LeaderCommit is 0 until entries have been sent, and a follower applies no entry beyond it."""
+        first = self._places[0][0] if self._places else len(commits)
+        if any(commits[: first + 1]) or max(commits) > max((index for index, _ in self.facts.started), default=0):
+            return False
+        received = sorted(
+            (c.began.number, c.began.server, v) for c, v in zip(self.calls, commits, strict=True) if c.began
+        )
+        leaders = {call.sent.server for call in self.calls}
+        known: dict[int, int] = defaultdict(int)
+        for _, server, index in sorted([*received, *((e.number, e.server, -e.index) for e in self.facts.applied)]):
+            known[server] = max(known[server], index)
+            if -index > known[server] and server not in leaders:
+                return False
+        return True
+
+
+def recognise(events: Sequence[j.Event]) -> dict[str, Recognised]:
+    """Return, by method, what the values in these events tell and the names do not."""
+    requests = {e.request.method: e.request for e in events if type(e) is j.Sent}
+    if not any(map(Vocabulary().has_unknown_names, requests.values())):
+        return {}
+    facts = _Facts.of(events)
+    kinds = {method: kind_of(method) for method in facts.calls if not is_prevote(method)}
+    guessed = _guess_kinds(kinds, facts)
+    methods = _examine(kinds | guessed, facts)
+    if not all(name in methods and methods[name].is_confirmed() for name in guessed):
+        methods = _examine(kinds, facts)
+    results = {name: method.result() for name, method in methods.items()}
+    return {name: result for name, result in results.items() if result != Recognised(kind_of(name))}
+
+
+def _guess_kinds(kinds: dict[str, str], facts: _Facts) -> dict[str, str]:
+    """Give each method with an unknown name the kind that it must have. Return {} if two methods would share a kind."""
+    guessed = {}
+    for place, method in enumerate(kinds):
+        if kinds[method] == "other":
+            request = facts.calls[method][0].sent.request
+            sent = Fields(request.args_type, "other").decode(request.args).sent or {}
+            guessed[method] = "vote" if place == 0 else "install" if bytes in map(type, sent.values()) else "append"
+    taken = list((kinds | guessed).values())
+    return guessed if all(taken.count(kind) == 1 for kind in guessed.values()) else {}
+
+
+def _examine(kinds: dict[str, str], facts: _Facts) -> dict[str, _Method]:
+    """Find the fields of methods with these kinds. A method that is called with several classes is left out."""
+    methods: dict[str, _Method] = {}
+    votes = None
+    for name, kind in sorted(kinds.items(), key=lambda item: item[1] != "vote"):
+        calls = facts.calls[name]
+        if len({(call.sent.request.args_type, call.sent.request.reply_type) for call in calls}) > 1:
+            continue
+        if kind == "vote":
+            votes = methods[name] = _Votes(calls, kind, facts)
+            votes.recognise()
+        elif kind != "other":
+            method = methods[name] = _OfLeaders(calls, kind, facts)
+            method.recognise(votes)
+    return methods
+
+
+def _parts(entry: Any) -> dict[Key, Any]:
+    """The fields of a log entry by name, or the elements of a tuple by position."""
+    if type(entry) is msgspec.Raw:
+        with contextlib.suppress(labgob.LabgobError):
+            entry = labgob.decode_plain(entry)
+    if type(entry) in (tuple, list):
+        return dict(enumerate(entry))
+    return entry if type(entry) is dict else {}
+
+
+def _is_command(started: Any, sent: Any) -> bool:
+    if isinstance(started, j.Unread):
+        return started.matches(sent) is not False
+    return bool(started == sent or not (started or sent))  # a zero value is not sent
+
+
+def _all_are(kind: type, column: Column) -> bool:
+    return set(map(type, column)) <= {kind}
