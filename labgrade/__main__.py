@@ -277,14 +277,14 @@ def _repeat(options: argparse.Namespace) -> None:
 
 
 def _find_name(options: argparse.Namespace) -> str:
-    known = [s for s in read_submissions(options.out).values() if not s.removed]
+    known = [s for s in read_submissions(options.out).values() if not s.decisions.removed]
     return find(options.name, known, match(known, load_roster(options.out)))
 
 
 def _return(options: argparse.Namespace) -> None:
     out = options.out.absolute()
     roster = load_roster(out, options.roster, options.groups)
-    known = [s for s in read_submissions(out).values() if not s.removed]
+    known = [s for s in read_submissions(out).values() if not s.decisions.removed]
     marked = apply_options(known, out, roster, NamedInOptions(late=options.late, on_time=options.on_time))
     return_class(out, roster, [s for s in marked if s not in known], is_current=bool(options.roster))
 

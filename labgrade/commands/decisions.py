@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
@@ -24,7 +23,7 @@ def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
     """The submission in `out` that a user calls `text` (labgrade.students.matching.find). Raises GradingError."""
     read_grading(out)
     known = read_submissions(out)
-    counting = [s for s in known.values() if not s.removed]
+    counting = [s for s in known.values() if not s.decisions.removed]
     name = text if text in known else find(text, counting, match(counting, roster))
     if name not in known:
         name = find(text, known.values(), match(known.values(), roster))
@@ -36,8 +35,8 @@ def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
 def remove(out: Path, names: Sequence[str]) -> None:
     """Leave submissions out of all results, until their files change or `regrade` names them."""
     roster = load_roster(out)
-    removed = {s.name: replace(s, removed=True) for s in (find_stored(out, name, roster) for name in names)}
-    if all(s.removed or name in removed for name, s in read_submissions(out).items()):
+    removed = {s.name: s.deciding(removed=True) for s in (find_stored(out, name, roster) for name in names)}
+    if all(s.decisions.removed or name in removed for name, s in read_submissions(out).items()):
         raise GradingError(f"no submission would be left: delete the folder {out} instead")
     print(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
     return_class(out, roster, list(removed.values()))
@@ -54,4 +53,4 @@ def assign(out: Path, name: str, student: str) -> None:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{shown(student)} fits {who}: write the student's whole ID, e-mail address or name")
     print(f"{s.name} is from {found.popitem()[1]} from now on")
-    return_class(out, roster, [replace(s, assigned=student)])
+    return_class(out, roster, [s.deciding(assigned=student)])

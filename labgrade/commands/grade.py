@@ -123,7 +123,7 @@ def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster
     for graded in batch.graded:
         s = graded.submission
         is_changed = s.name in before and not s.has_same_files(before[s.name])
-        if is_changed or (s.name not in before and roster.platform == "moodle"):
+        if is_changed or (s.name not in before and roster.platform.lists_status):
             batch.graded_class.update(replace(s, is_newer_than_list=True))
 
 

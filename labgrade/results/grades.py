@@ -160,7 +160,7 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         max_score=round(sum(t.max_score for t in tests), 2),
         student=s.student,
         id=s.id,
-        platform=s.platform,
+        platform=s.platform.name,
         late=s.late,
         penalty=penalty,
         solution=s.how,

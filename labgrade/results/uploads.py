@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from labgrade.base.policy import Grading
+from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed, shown_path
+from labgrade.platforms import PLATFORMS
 from labgrade.results import gradebooks
 from labgrade.results.feedback_files import write_feedback
 from labgrade.results.grades import Grade, could_not_be_graded, is_finished
 from labgrade.results.pages import write_pages
 from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, ungraded_submissions
-from labgrade.store.grades_folder import CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP, MOODLE_CSV, SCORES, disk_errors, own_file
+from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Roster
-from labgrade.students.roster_columns import letters, words
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
@@ -70,18 +71,19 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
     if roster and roster.platform:
         scores = {}
     # Without the platform's own list, the numbers in the names of its files identify the students
-    own = [g for g in scores.values() if g.id and not results.submissions[g.name].assigned]
+    own = [g for g in scores.values() if g.id and not results.submissions[g.name].decisions.assigned]
     numbers = Counter((g.platform, g.id) for g in results.grades.values())
     if twice := [g.name for g in own if g.platform and numbers[g.platform, g.id] > 1]:
         by_hand.append(
             f"{listed(twice)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
         own = [g for g in own if g.name not in twice]
-    for_moodle = [g for g in own if g.platform == "moodle" and g.name not in results.matches.named_after_group]
-    uploads += gradebooks.write_moodle(own_file(out, MOODLE_CSV), for_moodle)
-    uploads += _zeros_for_moodle([g.student for g in for_moodle if not g.score])
-    for_canvas = [g for g in own if g.platform == "canvas"]
-    return uploads + gradebooks.write_canvas(own_file(out, CANVAS_CSV), for_canvas, results.grading), by_hand
+    for platform in PLATFORMS:
+        of_groups = results.matches.named_after_group if platform.numbers_groups else set()
+        grades = [g for g in own if g.platform == platform.name and g.name not in of_groups]
+        file = own_file(out, PLATFORM_CSV[platform])
+        uploads += gradebooks.write_for_platform(file, platform, grades, results.grading)
+    return uploads, by_hand
 
 
 def _write_for_class_list(
@@ -95,14 +97,8 @@ def _write_for_class_list(
     what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
     scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
     what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
-    zeros = [f"{x.label} ({x.participant})" for x, cell in cells.items() if cell == "0" and roster.platform == "moodle"]
-    return [f"upload {file}: {what}", *_zeros_for_moodle(zeros)], by_hand
-
-
-def _zeros_for_moodle(names: Sequence[str]) -> list[str]:
-    if not names:
-        return []
-    return [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {', '.join(dict.fromkeys(names))}"]
+    zeros = [f"{x.label} ({x.participant})" for x, cell in cells.items() if cell == "0"]
+    return [f"upload {file}: {what}", *roster.platform.advice_on_zeros(zeros)], by_hand
 
 
 def _write_feedback(out: Path, results: ClassResults) -> list[str]:
@@ -135,6 +131,12 @@ def _questions(results: ClassResults) -> Iterator[str]:
 def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
     """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
     students = matches.students.get(s.name, ())
-    if s.platform != "canvas" or s.assigned or not students or any(student.group for student in students):
+    if (
+        not s.platform
+        or s.platform.numbers_groups
+        or s.decisions.assigned
+        or not students
+        or any(student.group for student in students)
+    ):
         return False
     return all(x.name and not any(word in letters(s.student) for word in words(x.name)) for x in students)

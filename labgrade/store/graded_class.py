@@ -100,5 +100,7 @@ def open_class(
 def peek_at_class(out: Path) -> GradedClass:
     """Read a class without locking or changing its folder, in which a grading may run. Raises GradingError."""
     settings, (grading, tests) = read_settings(out), read_grading(out)
-    submissions = {name: read_results(out, s, settings) for name, s in read_submissions(out).items() if not s.removed}
+    submissions = {
+        name: read_results(out, s, settings) for name, s in read_submissions(out).items() if not s.decisions.removed
+    }
     return GradedClass(out, grading, tests, submissions)

@@ -24,20 +24,22 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file
 from labgrade.base.wording import shown_path
+from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
 from labgrade.store.trial_results import Graded
-from labgrade.submissions.export_names import parse_name
 from labgrade.submissions.safe_copy import Refused
+from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
 
 ROSTER, GROUPS = "roster.csv", "groups.csv"
-SCORES, MOODLE_CSV, CANVAS_CSV = "scores.csv", "moodle.csv", "canvas.csv"
+SCORES = "scores.csv"
+PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
     *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", "lock"),
-    *(ROSTER, GROUPS, SCORES, MOODLE_CSV, CANVAS_CSV, FEEDBACK, FEEDBACK_ZIP),
+    *(ROSTER, GROUPS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
 
@@ -113,15 +115,12 @@ def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
     moved = Path(os.path.abspath(out / from_out))
     if moved.exists():  # the course's folder may have been moved or copied as a whole
         path, files = moved, [moved.with_name(file.name) if file.parent == path.parent else file for file in files]
-    fields = {name: tuple(value) if isinstance(value, list) else value for name, value in fields.items()}
-    # Earlier releases did not store whether a person has decided it
-    fields.setdefault("decided", fields["late"] != parse_name(path.name).late)
-    return Submission(path, files=tuple(files), **fields)
+    return from_fields(path, tuple(files), fields)
 
 
 def store_submission(out: Path, submission: Submission) -> None:
-    """Write `NAME/submission.json`. Paths are stored in base64, because their bytes may be no UTF-8."""
-    stored = msgspec.to_builtins(submission, enc_hook=os.fsencode)
+    """Write `NAME/submission.json`."""
+    stored = as_fields(submission)
     stored["from_out"] = os.fsencode(os.path.relpath(submission.path, out))
     replace_file(out / submission.name / "submission.json", msgspec.json.encode(stored))
 
@@ -161,7 +160,7 @@ class GradesFolder:
         own_tests = describe_own_tests(grading.tests)
         submissions = [replace(s, own_tests=own_tests) for s in submissions]
         graded = [self._begin_one(s, not_graded_now.pop(s.name, None), settings) for s in submissions]
-        others = [read_results(self.out, s, settings) for s in not_graded_now.values() if not s.removed]
+        others = [read_results(self.out, s, settings) for s in not_graded_now.values() if not s.decisions.removed]
         for other in others:
             other.outdated = why_outdated(other) or changed_own_tests(other.submission.own_tests, own_tests)
         return graded + others
@@ -215,7 +214,8 @@ class GradesFolder:
         s = graded.submission
         if before is None or not s.has_same_files(before):
             where = f" (now {shown_path(s.path)})" if before and before.path != s.path else ""
-            kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if s.decided else ""
+            is_decided = s.decisions.late is not None
+            kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if is_decided else ""
             return f"{s.name} has changed{where}{kept}"
         change = changed_packages(graded, before.packages, s.packages)
         if change := change or changed_own_tests(before.own_tests, s.own_tests):

@@ -53,7 +53,7 @@ def read_class(
         found = [continued(s, earlier.get(s.name)) for s in with_known_names(found, earlier, roster)]
     if older := [s.name for s in found if s.name in earlier and is_older_attempt(s, earlier[s.name], out)]:
         notes.append(f"left out, because a later attempt has been graded: {listed(older)} (see `regrade --file`)")
-    if removed := [s.name for s in found if s.removed]:
+    if removed := [s.name for s in found if s.decisions.removed]:
         notes.append(f"left out, because of `remove`: {listed(removed)}")
     found = [s for s in found if s.name not in (*older, *removed)]
     matches = match(_with_stored(found, earlier), roster)
@@ -73,7 +73,10 @@ def apply_options(
     for option, asked, among in (("--only", only, found), ("--late", late, selected), ("--on-time", on_time, selected)):
         if unknown := set(asked) - {s.name for s in among}:
             raise GradingError(f"{option} {min(unknown)}: the submissions are {', '.join(s.name for s in among)}")
-    return [replace(s, late=s.name in late, decided=True) if s.name in (*late, *on_time) else s for s in selected]
+    decided = {name: name in late for name in (*late, *on_time)}
+    return [
+        replace(s, late=decided[s.name]).deciding(late=decided[s.name]) if s.name in decided else s for s in selected
+    ]
 
 
 def with_facts(s: Submission, matches: Matches) -> Submission:
@@ -87,7 +90,7 @@ def with_facts(s: Submission, matches: Matches) -> Submission:
 
 def _with_stored(found: Sequence[Submission], stored: Mapping[str, Submission]) -> list[Submission]:
     """All submissions of the class: those that were found now, and the others in the grades folder."""
-    return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.removed]
+    return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.decisions.removed]
 
 
 def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tuple[list[Path], list[str]]:

@@ -11,7 +11,6 @@ from pathlib import Path
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.wording import listed
 from labgrade.store.trial_results import Graded
-from labgrade.submissions.export_names import parse_name
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
@@ -26,12 +25,12 @@ def why_outdated(graded: Graded) -> str:
     files = s.files_on_disk()
     if s.reason or not files:
         return ""
-    if parse_name(files[-1].name).late != parse_name(s.path.name).late:
+    if files[-1].name.late != s.export_name.late:
         return CHANGED
     with scratch_folder() as scratch:
         copy = Copy(scratch)
         try:
-            copy_submission(last_attempt(files, s.rejected).files, copy)
+            copy_submission(last_attempt(files, s.decisions.rejected).files, copy)
         except Refused:
             return CHANGED
         if copy.digest() != s.digest and [digest.hex() for digest in copy.files.values()] != [s.only_file]:

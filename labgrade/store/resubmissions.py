@@ -9,11 +9,12 @@ from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.base.wording import shown
+from labgrade.platforms.common import HandedInFile
 from labgrade.store.grades_folder import read_earlier_attempts
 from labgrade.students.matching import match
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import group_files, names_a_person, parse_name
-from labgrade.submissions.last_attempt import MAX_SECONDS_APART, last_attempt, time_of
+from labgrade.submissions.last_attempt import last_attempt, newest_upload
 from labgrade.submissions.submission import Submission, examine
 
 
@@ -23,14 +24,14 @@ def with_known_names(
     """Give submissions the names under which they have results. Each test is tried for all before the next one."""
     names: dict[str, str] = {}  # known names, by the names in `found`
     twins = _twin_folders(found, earlier.values())
-    now, before = match(found, roster), match([s for s in earlier.values() if not s.removed], roster)
+    now, before = match(found, roster), match([s for s in earlier.values() if not s.decisions.removed], roster)
 
     def is_same(s: Submission, known: Submission) -> bool:
         return s.who == known.who or s.path == known.path
 
     def is_renamed(s: Submission, known: Submission) -> bool:
         """A student's name may change, and it appears when an anonymous grading ends."""
-        return s.id != "" != s.platform and (s.platform, s.id) == (known.platform, known.id)
+        return bool(s.platform and s.id) and (s.platform, s.id) == (known.platform, known.id)
 
     def is_moved(s: Submission, known: Submission) -> bool:
         if s.platform or known.platform or _file_of(s) != _file_of(known):
@@ -54,9 +55,9 @@ def continued(s: Submission, before: Submission | None) -> Submission:
     """Carry the decisions about a stored submission over to the files that were found for it now."""
     if before is None:
         return s
-    if before.rejected:
-        s = examine(s.name, list(s.files or (s.path,)), before.rejected)
-    return replace(_with_decisions_of(before, s), removed=before.removed and s.has_same_files(before))
+    if before.decisions.rejected:
+        s = examine(s.name, s.handed_in, before.decisions)
+    return _with_decisions_of(before, s)
 
 
 def examine_again(stored: Submission, file: str | None = None) -> Submission:
@@ -69,28 +70,33 @@ def examine_again(stored: Submission, file: str | None = None) -> Submission:
         files = _replacing_files(stored, Path(os.path.abspath(file)))
     if not files:
         raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
-    rejected = set(stored.rejected)
+    rejected = set(stored.decisions.rejected)
     if chosen := file and last_attempt(files).rivals_of(file):
         rejected = (rejected | chosen[1]) - {chosen[0]}
-    s = _with_decisions_of(stored, examine(stored.name, files, tuple(sorted(rejected))))
+    stored = stored.deciding(rejected=tuple(sorted(rejected)), removed=False)
+    s = _with_decisions_of(stored, examine(stored.name, files, stored.decisions))
+    if s.upload < stored.upload:  # Canvas accepts feedback only for a file of the last attempt
+        s = s.deciding(replaced_upload=stored.upload)
     if s.platform or (s.path == stored.path and not stored.platform):
         return s
     # The file's name does not tell whose it is, or that Canvas has marked the submission as late
-    assigned = stored.assigned or ("" if stored.platform else (stored.id or stored.student).partition(", ")[0])
-    decided = stored.decided or parse_name(stored.path.name).late
-    return replace(
-        s, platform=stored.platform, student=stored.student, id=stored.id, assigned=assigned, decided=decided
-    )
+    if not stored.platform and not s.decisions.assigned:
+        s = s.deciding(assigned=(stored.id or stored.student).partition(", ")[0])
+    if stored.export_name.late:
+        s = s.deciding(late=stored.late)
+    return replace(s, platform=stored.platform, student=stored.student, id=stored.id)
 
 
-def _replacing_files(stored: Submission, file: Path) -> list[Path]:
+def _replacing_files(stored: Submission, file: Path) -> list[HandedInFile]:
     if not file.exists():
         raise GradingError(f"--file {shown(file.name)}: there is no such file, and {stored.name} has no such Raft")
-    name, files = group_files([file])[0]
+    (files,) = group_files([file], parse_name)
+    name = files[-1].name
     if name.platform and stored.platform and name.id != stored.id:
         raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")
     attempt = last_attempt(files)
-    if file.is_file() and attempt.rafts and file not in attempt.rafts and not attempt.rivals_of(str(file)):
+    rafts = [raft.path for raft in attempt.rafts]
+    if file.is_file() and rafts and file not in rafts and not attempt.rivals_of(str(file)):
         raise GradingError(
             f"--file {shown(file.name)} has no Raft of the student's own: to grade it all the same, copy it to another "
             "folder, and name the copy"
@@ -99,20 +105,19 @@ def _replacing_files(stored: Submission, file: Path) -> list[Path]:
 
 
 def _with_decisions_of(before: Submission, s: Submission) -> Submission:
-    """Carry over whose a submission is, and what is known of its lateness."""
-    kept = {name: getattr(before, name) for name in ("late", "decided", "is_newer_than_list", "assigned")}
-    return replace(s, **kept)
+    """Carry over the staff's decisions, and what is known of the submission's lateness."""
+    s = replace(s, late=before.late, is_newer_than_list=before.is_newer_than_list, decisions=before.decisions)
+    return s if s.has_same_files(before) else s.deciding(removed=False, answered_status="")
 
 
 def is_older_attempt(s: Submission, stored: Submission, out: Path) -> bool:
     """Whether a command names an older attempt than the one that has been graded, whose files are still there."""
-    if stored.removed or s.has_same_files(stored) or not stored.path.exists() or stored.path in (s.path, *s.files):
+    if stored.decisions.removed or s.has_same_files(stored) or not stored.path.exists() or stored.path in s.paths:
         return False
     if any(s.path == old.path and s.has_same_files(old) for old in read_earlier_attempts(out, s.name)):
         return True
-    if s.platform == stored.platform == "moodle":
-        return time_of([stored.path]) - time_of([s.path]) > MAX_SECONDS_APART
-    return 0 < s.upload < stored.upload
+    graded, named = (newest_upload(x.handed_in[-1:]) for x in (stored, s))
+    return s.platform is stored.platform and s.platform.came_after(graded, named)
 
 
 def _twin_folders(found: Sequence[Submission], earlier: Collection[Submission]) -> set[tuple[Path, Path]]:

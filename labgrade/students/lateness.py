@@ -14,29 +14,28 @@ from pathlib import Path
 from labgrade.base.wording import listed
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Student
-from labgrade.submissions.export_names import parse_name
 from labgrade.submissions.submission import Submission
 
 
 def is_late(s: Submission, students: Sequence[Student]) -> bool:
     """Whether a submission is late. `students` are its rows in the class list."""
-    if s.decided:
-        return s.late
+    if s.decisions.late is not None:
+        return s.decisions.late
     told = [student.late for student in students if student.late is not None]
-    return any(told) if told else parse_name(s.path.name).late
+    return any(told) if told else s.export_name.late
 
 
 def questions_about_lateness(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:
     """Ask about submissions whose lateness the class list contradicts, or cannot know."""
     newer, without_time = [], []
-    for s in (s for s in submissions if not s.decided):
+    for s in (s for s in submissions if s.decisions.late is None):
         students = matches.students.get(s.name, ())
         is_told = any(student.late is not None for student in students)
         if s.late and (doubt := _reason_to_be_in_time(s, students)):
             yield f"{s.name} counts as late, but {doubt}: decide with --on-time or --late"
         elif is_told and s.is_newer_than_list:
             newer.append(s.name)
-        elif not is_told and s.platform != "canvas" and any(student.has_due_date for student in students):
+        elif not is_told and not s.platform.marks_late_files and any(student.has_due_date for student in students):
             without_time.append(s.name)
     if newer:
         yield f"{listed(newer)} came after the class list, which tells who was late: pass a current one to `return`"
@@ -47,9 +46,9 @@ def questions_about_lateness(submissions: Iterable[Submission], matches: Matches
 def _reason_to_be_in_time(s: Submission, students: Sequence[Student]) -> str:
     if s.has_punctual_raft:
         return "the file with the Raft that is graded came in time"
-    if s.platform == "moodle" and s.rejected:
+    if s.platform.lists_status and s.decisions.rejected:
         return "the staff has chosen one of its attempts, and the class list tells only about the last one"
-    if s.platform == "moodle" and s.assigned:
+    if s.platform.lists_status and s.decisions.assigned:
         return "it was assigned to its student, whose row in the class list may not be about this file"
     if in_time := [student.label for student in students if student.late is False]:
         return f"the class list says that {listed(in_time)} was in time"

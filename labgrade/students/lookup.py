@@ -21,8 +21,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from labgrade.base.spelling import letters, words
 from labgrade.students.roster import Roster, Student
-from labgrade.students.roster_columns import KINDS, letters, words
+from labgrade.students.roster_columns import KINDS
 from labgrade.submissions.export_names import GENERAL, names_a_person, without_suffix
 from labgrade.submissions.submission import Submission
 
@@ -61,27 +62,27 @@ class Lookup:
 
     def clues(self, s: Submission) -> list[Clue]:
         """The clues in the name of a submission's file. A clue without students contradicts the others."""
-        if s.assigned:
-            return [Clue(s.assigned, self.called(s.assigned))]
+        if s.decisions.assigned:
+            return [Clue(s.decisions.assigned, self.called(s.decisions.assigned))]
         if s.platform:
-            return self._moodle_clues(s) if s.platform == "moodle" else self._canvas_clues(s)
+            return self._clues_with_any_number(s) if s.platform.numbers_groups else self._clues_with_user_number(s)
         stem = without_suffix(s.path.name)
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
         return self._whole(s.path.name) or self._in_text(stem if names_a_person(stem) else s.path.parent.name)
 
-    def _moodle_clues(self, s: Submission) -> list[Clue]:
+    def _clues_with_any_number(self, s: Submission) -> list[Clue]:
         """Moodle's number may be a group's, so it counts only together with the name beside it."""
         if group := self._exported_group(s):
             return group
         numbered = [x for x in self._roster.students if s.id and re.sub(r"\D", "", x.participant) == s.id]
         if fitting := [student for student in numbered if _is_named_by_moodle(student, s)]:
             return [Clue(s.id, fitting)]
-        if self._roster.platform != "moodle":
+        if self._roster.platform is not s.platform:
             return self._in_text(s.student)
         named = self.called(s.student)
         return [Clue(s.student, named), Clue(s.id, numbered)] if named else []
 
-    def _canvas_clues(self, s: Submission) -> list[Clue]:
+    def _clues_with_user_number(self, s: Submission) -> list[Clue]:
         """A list from Canvas has Canvas's numbers. An ID in another list may be equal to one of them by chance."""
         students = self._roster.students
         is_from_canvas = any(student.canvas_id for student in students)

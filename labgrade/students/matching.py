@@ -12,10 +12,10 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from labgrade.base.errors import GradingError
+from labgrade.base.spelling import letters
 from labgrade.base.wording import listed
 from labgrade.students.lookup import Clue, Lookup, each_once, fitting_all
 from labgrade.students.roster import Roster, Student
-from labgrade.students.roster_columns import letters
 from labgrade.submissions.submission import Submission
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually

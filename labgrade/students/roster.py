@@ -15,9 +15,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
+from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed
-from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header, letters, words
-from labgrade.students.roster_dates import END_OF_DAY, Dates, status_says_late
+from labgrade.platforms import PLATFORMS
+from labgrade.platforms.common import NO_PLATFORM, Status
+from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
+from labgrade.students.roster_dates import END_OF_DAY, Dates
 from labrun.sanitize import shown
 
 SEPARATORS = ",;\t|"
@@ -43,6 +46,7 @@ class Student:
     canvas_id: str = ""  # Canvas's number for the user, if the class list is from there; also one of the `ids`
     has_due_date: bool = False
     has_extension: bool = False
+    status: Status = ""
 
     @property
     def who(self) -> object:
@@ -97,7 +101,7 @@ class Roster:
             raise GradingError(f"{self.file} has no column that is called Name, ID or Email: add a header")
         self.titles = [cell.strip() for cell in self.rows[self.header]]
         self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
-        self.platform = "moodle" if {"participant", "status"} <= kinds else "canvas" if self.points_possible else ""
+        self.platform = next((platform for platform in PLATFORMS if platform.has_exported(self)), NO_PLATFORM)
         rows = range(self.header + 1, len(self.rows))
         self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
         self.students = [student for row in rows if (student := self._student(row))]
@@ -162,14 +166,11 @@ class Roster:
         emails = self.cells(row, "email")
         name = " ".join(names)
         whole = " ".join([name, *ids, *emails]).strip()
-        if not whole or name in ("Points Possible", "Student, Test"):  # Canvas's own rows
-            return None
-        if self.platform == "canvas" and name == "Test Student":  # Canvas's, from two columns
+        if not whole or name == "Points Possible" or self.platform.is_test_student(name):
             return None
         if SUMMARY.fullmatch(letters(whole)):
             return None
-        canvas_title = "id" if self.platform == "canvas" else "canvasuserid"
-        canvas_ids = [self.cell(row, c) for c in self.columns if letters(self.titles[c]) == canvas_title]
+        canvas_ids = [self.cell(row, c) for c in self.columns if letters(self.titles[c]) == self.platform.user_column]
         return Student(
             row=row,
             name=" ".join(reversed(name.split(", ", 1))),  # "Bos, Ada"
@@ -181,6 +182,7 @@ class Roster:
             canvas_id=_without_decimals("".join(canvas_ids[:1])),
             has_due_date=bool(self._date_cells(row, "due", "extension")),
             has_extension=bool(self._date_cells(row, "extension")),
+            status=self.platform.status(self, row),
         )
 
     def _date_cells(self, row: int, *kinds: str) -> list[str]:
@@ -194,8 +196,7 @@ class Roster:
                 return self._dates.read(submitted[0]) > max(self._dates.read(cell, END_OF_DAY) for cell in due)
             except ValueError as e:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
-        status = self.cells(row, "status")
-        return status_says_late(status[0]) if self.platform == "moodle" and status else None
+        return self.platform.is_late(self, row)
 
 
 def _without_decimals(id: str) -> str:

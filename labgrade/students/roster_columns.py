@@ -6,11 +6,11 @@ content.
 
 from __future__ import annotations
 
-import functools
 import re
-import unicodedata
 from collections.abc import Sequence
 from typing import NamedTuple
+
+from labgrade.base.spelling import letters
 
 MAX_TITLE_ROWS = 20  # above the header
 COLUMNS = {
@@ -42,18 +42,6 @@ EMAIL = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
 PARTICIPANT = re.compile(r"[^\W\da-z][^\d,;|\t]{2,}\d+")  # "Participant 1234", in the language of the Moodle course
 
 Table = Sequence[Sequence[str]]
-
-
-@functools.cache
-def words(text: str) -> tuple[str, ...]:
-    """The words of a name without accents and case, so that "Bos, Björn" and "bjorn_bos" have the same."""
-    plain = "".join(c for c in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(c))
-    return tuple(re.findall(r"[^\W_]+", plain))
-
-
-def letters(text: str) -> str:
-    """The words of a name without spaces between them."""
-    return "".join(words(text))
 
 
 KINDS = {letters(name): kind for kind, names in COLUMNS.items() for name in names.split()}

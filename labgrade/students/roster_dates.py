@@ -33,13 +33,3 @@ class Dates:
                     day, month = (second, first) if month_first else (first, second)
                     return datetime(third, month, day, hour, minute)
         raise ValueError(f"write the date {text!r} like 2026-12-31 23:59")
-
-
-def status_says_late(status: str) -> bool:
-    """Whether the column `Status` of Moodle's worksheet, which has no due date, says that a student was late.
-
-    It says "Submitted for grading - 2 hours late - Extension granted until: ..." in the language of the course
-    (mod/assign/gradingtable.php). A part with a number that is no year is the delay: only extensions have years.
-    """
-    parts = re.split(r" [-\u2013\u2014] ", status)[1:]
-    return any(re.search(r"\d", part) and not re.search(r"\d{4}", part) for part in parts)

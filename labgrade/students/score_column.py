@@ -9,8 +9,6 @@ import re
 from labgrade.base.errors import GradingError
 from labgrade.students.roster import Roster, Student
 
-CANVAS_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
-
 
 class ScoreColumn:
     """The column that is called `assignment`, or else the only one for scores. A plain table may get a new one.
@@ -49,11 +47,7 @@ class ScoreColumn:
         return own or "".join(self._maximums)
 
     def _own_maximum_cell(self, student: Student) -> str:
-        roster, column = self._roster, self.index
-        beside = [roster.cell(student.row, column + 1)] if roster.platform == "moodle" else []
-        return next(
-            iter([*roster.points_possible[column : column + 1], *roster.cells(student.row, "max"), *beside]), ""
-        )
+        return next(iter(self._roster.platform.maximum_cells(self._roster, student.row, self.index)), "")
 
     def _read_maximum(self, written: str) -> float:
         if not written:
@@ -82,12 +76,8 @@ def _find_column(roster: Roster, assignment: str) -> int:
     titles = roster.titles
     if assignment and assignment in titles:
         return titles.index(assignment)
-    if roster.platform == "canvas":
-        choices = [c for c, title in enumerate(titles) if CANVAS_NUMBER.search(title)]
-        columns = [c for c in choices if assignment in ("", CANVAS_NUMBER.sub("", titles[c]))]
-    else:
-        choices = columns = [c for c, kind in roster.columns.items() if kind == "grade"]
-    if len(columns) > 1 or (roster.platform and not columns):
+    columns, choices = roster.platform.score_columns(roster, assignment)
+    if len(columns) > 1 or (not columns and roster.platform.needs_score_column(roster)):
         names = ", ".join(repr(titles[c]) for c in choices or range(len(titles)))
         raise GradingError(f"{roster.file}: set `assignment` in the policy to the column for the scores: {names}")
     return columns[0] if columns else max(map(len, roster.rows))

@@ -18,13 +18,11 @@ from pathlib import Path
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.wording import listed, shown, shown_path
-from labgrade.submissions.export_names import own_name, parse_name
+from labgrade.platforms.common import HandedInFile, Platform
+from labgrade.submissions.export_names import plain_name
 from labgrade.submissions.find_raft import LAB, Source
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
 from labgrade.submissions.submission_copy import can_hold_raft, choose_solution, copy_submission
-
-MAX_NUMBERS_APART = 20  # between two files of one attempt; Canvas numbers the files of all its users in one sequence
-MAX_SECONDS_APART = 60  # between two files of one download
 
 
 @dataclass(frozen=True)
@@ -32,41 +30,35 @@ class Candidate:
     """A file with a Raft, or a student's files in one download."""
 
     path: Path  # the file, or the folder of the download
-    files: tuple[Path, ...]
+    files: tuple[HandedInFile, ...]
     digest: str  # equal for candidates that would get the same score
     label: str  # for messages, and for `--file`
-
-    def came_after(self, other: Candidate) -> bool:
-        """Whether the platform's numbers or times show that this candidate is from a later attempt."""
-        mine, theirs = parse_name(self.path.name), parse_name(other.path.name)
-        if not mine.upload:
-            return self.time - other.time > MAX_SECONDS_APART
-        are_two_attempts = (
-            mine.late != theirs.late
-            or self.path.parent != other.path.parent
-            or own_name(self.path) == own_name(other.path)
-        )
-        return mine.upload - theirs.upload > (0 if are_two_attempts else MAX_NUMBERS_APART)
 
     @property
     def key(self) -> str:
         """Identify the candidate in a decision. The same Raft under another name is a new attempt."""
-        return f"{self.digest} {parse_name(self.path.name).file}"
+        name = self.files[0].name if self.path == self.files[0].path else plain_name(self.path.name)
+        return f"{self.digest} {name.file}"
 
     @property
-    def time(self) -> float:
-        return time_of(self.files)
+    def newest(self) -> HandedInFile:
+        return newest_upload(self.files)
 
 
 @dataclass
 class Attempt:
     """The files of a submission that count."""
 
-    files: list[Path]  # the newest last
+    platform: Platform
+    files: list[HandedInFile]  # the newest last
     doubts: list[str] = field(default_factory=list)  # which candidates were left out
     undecided: list[str] = field(default_factory=list)  # labels of the candidates among which a person must choose
     contests: list[list[Candidate]] = field(default_factory=list)  # the candidates that competed with each other
-    rafts: list[Path] = field(default_factory=list)  # of several uploads, those that hold the Raft which counts
+    rafts: list[HandedInFile] = field(default_factory=list)  # of several uploads, those with the Raft that counts
+
+    def came_after(self, new: Candidate, old: Candidate) -> bool:
+        """Whether the platform's numbers or times show that `new` is from a later attempt."""
+        return self.platform.came_after(new.newest, old.newest)
 
     def rivals_of(self, file: str) -> tuple[str, set[str]] | None:
         """The key of the candidate that a person calls `file`, and its rivals' keys. None if there is none."""
@@ -77,28 +69,28 @@ class Attempt:
         return None
 
 
-def last_attempt(files: Sequence[Path], rejected: Collection[str] = ()) -> Attempt:
+def last_attempt(files: Sequence[HandedInFile], rejected: Collection[str] = ()) -> Attempt:
     """Choose among the files of one submission. `rejected` are keys of candidates that a person has ruled out."""
-    platform = parse_name(files[-1].name).platform
-    attempt = Attempt(list(files))
-    if platform == "canvas":  # two downloads have the same file under the same number
-        attempt.files = list({parse_name(file.name).upload: file for file in files}.values())
-    elif len({file.parent for file in files}) > 1:
-        newest = max(_contest(attempt, _downloads(files), rejected), key=lambda download: download.time)
+    platform = files[-1].name.platform
+    attempt = Attempt(platform, list(files))
+    if platform.numbers_uploads:  # two downloads have the same file under the same number
+        attempt.files = list({file.name.upload: file for file in files}.values())
+    elif len({file.path.parent for file in files}) > 1:
+        newest = max(_contest(attempt, _downloads(files), rejected), key=lambda download: download.newest.time)
         attempt.files = list(newest.files)
-    uploads = list(filter(can_hold_raft, _uploads(attempt.files))) if platform else []
+    uploads = [file for file in _uploads(attempt.files) if can_hold_raft(file.path)] if platform else []
     if len(uploads) > 1:
         rafts = _rafts(uploads)
         left = _contest(attempt, rafts, rejected)
-        attempt.rafts = [raft.path for raft in left]
+        attempt.rafts = [raft.files[0] for raft in left]
         if left_out := {raft.path for raft in rafts if raft not in left}:
-            attempt.files = [file for file in _uploads(attempt.files) if file not in left_out]
+            attempt.files = [file for file in _uploads(attempt.files) if file.path not in left_out]
     return attempt
 
 
-def time_of(files: Sequence[Path]) -> float:
-    """The time of the newest of a student's files."""
-    return max(file.lstat().st_mtime for file in _uploads(files) or files)
+def newest_upload(files: Sequence[HandedInFile]) -> HandedInFile:
+    """Among a student's files, or the files in these folders, the one with the latest time."""
+    return max(_uploads(files) or files, key=lambda file: file.time)
 
 
 def _contest(attempt: Attempt, candidates: list[Candidate], rejected: Collection[str]) -> list[Candidate]:
@@ -107,10 +99,10 @@ def _contest(attempt: Attempt, candidates: list[Candidate], rejected: Collection
         return candidates
     attempt.contests.append(candidates)
     allowed = [candidate for candidate in candidates if candidate.key not in rejected] or candidates
-    last = [candidate for candidate in allowed if not any(other.came_after(candidate) for other in allowed)]
+    last = [candidate for candidate in allowed if not any(attempt.came_after(other, candidate) for other in allowed)]
     if len({candidate.digest for candidate in last}) > 1:
         attempt.undecided += [candidate.label for candidate in last]
-    elif any(other.key in rejected and not last[-1].came_after(other) for other in candidates if other not in last):
+    elif any(x.key in rejected and not attempt.came_after(last[-1], x) for x in candidates if x not in last):
         others = listed([candidate.label for candidate in candidates if candidate not in last])
         attempt.doubts.append(f"{shown(last[-1].label)} is graded, as the staff has decided, and not {others}")
     else:
@@ -119,23 +111,23 @@ def _contest(attempt: Attempt, candidates: list[Candidate], rejected: Collection
     return last
 
 
-def _uploads(files: Sequence[Path]) -> list[Path]:
+def _uploads(files: Sequence[HandedInFile]) -> list[HandedInFile]:
     """The files as the student uploaded them. Moodle exports them one by one, or in a folder."""
     found = []
-    for file in files:
-        name = parse_name(file.name)
-        if name.platform == "moodle" and not name.text and is_folder(file):
+    for file in (file for file in files if not file.name.text):
+        if file.name.platform.exports_folders and is_folder(file.path):
             with contextlib.suppress(PermissionError):  # copying the folder fails too, and gives the reason
-                found += sorted(path for path in file.iterdir() if not is_ignored(path.name))
-        elif not name.text:
+                inside = sorted(path for path in file.path.iterdir() if not is_ignored(path.name))
+                found += [HandedInFile(path, plain_name(path.name)) for path in inside]
+        else:
             found.append(file)
     return found
 
 
-def _downloads(files: Sequence[Path]) -> list[Candidate]:
+def _downloads(files: Sequence[HandedInFile]) -> list[Candidate]:
     found = []
-    for folder in dict.fromkeys(file.parent for file in files):
-        own = tuple(file for file in files if file.parent == folder)
+    for folder in dict.fromkeys(file.path.parent for file in files):
+        own = tuple(file for file in files if file.path.parent == folder)
         with scratch_folder() as scratch, contextlib.suppress(Refused):
             copy = Copy(scratch)
             copy_submission(own, copy)
@@ -143,36 +135,36 @@ def _downloads(files: Sequence[Path]) -> list[Candidate]:
     return found
 
 
-def _rafts(uploads: Sequence[Path]) -> list[Candidate]:
+def _rafts(uploads: Sequence[HandedInFile]) -> list[Candidate]:
     """The uploads that hold a Raft of the student's own, except modules that another one of them imports."""
     found: dict[Candidate, Collection[str]] = {}
-    for path in uploads:
-        label = parse_name(path.name).file
+    for file in uploads:
+        path, label = file.path, file.name.file
         try:
-            code = _read_raft(path)
+            code = _read_raft(file)
         except Refused:  # it may be the last attempt, so an older one must not be graded in its place
-            found[Candidate(path, (path,), f"unreadable {path.name}", label)] = ()
+            found[Candidate(path, (file,), f"unreadable {path.name}", label)] = ()
             continue
         source = Source.of(code, "raft.py")
-        is_module = without_python_suffix(path.name) is not None and own_name(path) not in ("raft.py", "myraft.py")
+        is_module = without_python_suffix(path.name) is not None and file.own_name not in ("raft.py", "myraft.py")
         has_make = source.defines or (b"Make" in code and (source.problem or not is_module))
-        if has_make and not source.shipped and not own_name(path).startswith("test_"):
-            found[Candidate(path, (path,), hashlib.sha256(code).hexdigest(), label)] = source.imports
+        if has_make and not source.shipped and not file.own_name.startswith("test_"):
+            found[Candidate(path, (file,), hashlib.sha256(code).hexdigest(), label)] = source.imports
     imported = set(itertools.chain(*found.values())) - LAB
-    return [raft for raft in found if without_python_suffix(own_name(raft.path)) not in imported]
+    return [raft for raft in found if without_python_suffix(raft.files[0].own_name) not in imported]
 
 
-def _read_raft(path: Path) -> bytes:
+def _read_raft(upload: HandedInFile) -> bytes:
     """The code of a Python file, or of the Raft in an archive or a folder; empty if these hold no Raft.
 
     Raises Refused if the upload cannot be read, or holds a Raft that cannot be graded.
     """
-    if without_python_suffix(path.name) is not None:
-        with open_file(path, shown(path.name)) as file:
+    if without_python_suffix(upload.path.name) is not None:
+        with open_file(upload.path, shown(upload.path.name)) as file:
             return file.read(Copy.limits.source)
     with scratch_folder() as scratch:
         copy = Copy(scratch)
-        layout = copy_submission([path], copy)
+        layout = copy_submission([upload], copy)
         try:
             solution = scratch / choose_solution(copy, layout).solution
         except Refused:

@@ -13,13 +13,16 @@ from __future__ import annotations
 
 import os
 import traceback
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.wording import shown
-from labgrade.submissions.export_names import group_files, parse_name, result_names
+from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Platform
+from labgrade.submissions.decisions import Decisions
+from labgrade.submissions.export_names import ReadName, group_files, parse_name, plain_name, readings, result_names
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import Attempt, last_attempt
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
@@ -33,11 +36,9 @@ class Submission:
     path: Path  # the newest file if there are several, as far as their names tell
     name: str  # names its results: unique among the submissions of a call, and safe as a folder's name
     student: str = ""  # from the name that Moodle or Canvas gave the file, or else from the class list
-    id: str = (
-        ""  # from the same source; an exported file has digits, "anon_..." or none (labgrade.submissions.export_names)
-    )
-    late: bool = False
-    platform: str = ""  # "moodle" or "canvas", if it exported the file
+    id: str = ""  # from the same source; an exported file has digits, "anon_..." or none
+    late: bool = False  # labgrade.students.lateness decides it
+    platform: Platform = NO_PLATFORM  # from which the file was exported
     files: tuple[Path, ...] = ()  # all files, the newest last, if there are several; otherwise empty
 
     # Found in the copy
@@ -46,9 +47,7 @@ class Submission:
     how: str = ""  # the file that was chosen as the solution, and why
     digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
-    outlines: tuple[str, ...] = field(
-        default=(), repr=False
-    )  # digests of syntax trees (labgrade.submissions.similar_submissions)
+    outlines: tuple[str, ...] = field(default=(), repr=False)  # digests of syntax trees, to find similar submissions
     packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
     notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
     doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
@@ -60,13 +59,8 @@ class Submission:
     # Kept by the grades folder
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
-    decided: bool = False  # whether a person has decided that it is late or not
-    rejected: tuple[
-        str, ...
-    ] = ()  # keys of the attempts that a person has ruled out (labgrade.submissions.last_attempt)
-    assigned: str = ""  # the ID, e-mail address or name of the student whom a person has named as its author
-    removed: bool = False  # whether a person has removed it from the results
     replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone
+    decisions: Decisions = field(default_factory=Decisions)
 
     @property
     def who(self) -> object:
@@ -74,18 +68,44 @@ class Submission:
         return (self.platform, self.id, self.student) if self.platform else self.path
 
     @property
+    def paths(self) -> tuple[Path, ...]:
+        """All files, the newest last."""
+        return self.files or (self.path,)
+
+    @property
+    def export_name(self) -> ExportName:
+        """The facts in the name of the newest file."""
+        return self.read_name(self.path.name)
+
+    @property
     def upload(self) -> int:
-        """Canvas's number for the newest file, which grows with time; 0 for other files."""
-        return parse_name(self.path.name).upload
+        """Canvas's number for the student's newest file, even if the staff has replaced it; 0 for other files."""
+        return max(self.export_name.upload, self.decisions.replaced_upload)
+
+    @property
+    def handed_in(self) -> list[HandedInFile]:
+        return [HandedInFile(path, self.read_name(path.name)) for path in self.paths]
 
     @property
     def attempt(self) -> Attempt:
-        return last_attempt(self.files or (self.path,), self.rejected)
+        return last_attempt(self.handed_in, self.decisions.rejected)
 
-    def files_on_disk(self) -> list[Path]:
-        """The files that exist now, the newest last. They include the student's newer files from the same platform."""
-        files = self.files or (self.path,)
-        return [file for _, of_student in group_files(files) for file in of_student if os.path.lexists(file)]
+    def read_name(self, text: str) -> ExportName:
+        """Read a file's name as that of this student's export, or else as a plain name."""
+        return next((name for name in readings(text) if name.who == self.who), None) or plain_name(text)
+
+    def files_on_disk(self, read: ReadName | None = None) -> list[HandedInFile]:
+        """The files that exist now, the newest last. They include the student's newer files from the same platform.
+
+        With `read`, the names get other readings than before, and files that are now another student's are left out.
+        """
+        groups = group_files(self.paths, read or self.read_name)
+        own = next(files for files in groups if any(file.path == self.path for file in files))
+        return [file for file in own if os.path.lexists(file.path)]
+
+    def deciding(self, **changes: Any) -> Submission:
+        """A copy with changes to the fields of its `Decisions`."""
+        return replace(self, decisions=replace(self.decisions, **changes))
 
     def has_same_files(self, other: Submission) -> bool:
         """Whether another submission has the same files and solution. Exports may change the names around them."""
@@ -96,24 +116,31 @@ class Submission:
         return (self.digest, mine) == (other.digest, others)
 
 
-def look(paths: Iterable[str | os.PathLike[str]], reserved: Iterable[str] = ()) -> list[Submission]:
+def look(
+    paths: Iterable[str | os.PathLike[str]], reserved: Iterable[str] = (), read: ReadName = parse_name
+) -> list[Submission]:
     """Examine each submission and name it. `reserved` are names that no submission may get, such as "index.html"."""
-    grouped = group_files([Path(os.path.abspath(path)) for path in paths])
-    return [examine(name, files) for name, (_, files) in zip(result_names(grouped, reserved), grouped, strict=True)]
+    grouped = group_files([Path(os.path.abspath(path)) for path in paths], read)
+    names = result_names([files[-1] for files in grouped], reserved)
+    return [examine(name, files, Decisions()) for name, files in zip(names, grouped, strict=True)]
 
 
-def examine(name: str, files: list[Path], rejected: tuple[str, ...] = ()) -> Submission:
+def unexamined(name: str, files: Sequence[HandedInFile]) -> Submission:
+    """A submission with only the facts in the names of its files."""
+    path, facts = files[-1]
+    several = tuple(file.path for file in files) if len(files) > 1 else ()
+    return Submission(path, name, facts.student, facts.id, facts.late, facts.platform, several)
+
+
+def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions) -> Submission:
     """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
-    facts = parse_name(files[-1].name)
-    student = facts.student.encode(errors="backslashreplace").decode()
-    several = tuple(files) if len(files) > 1 else ()
-    s = Submission(files[-1], name, student, facts.id, facts.late, facts.platform, several, rejected=rejected)
+    s = replace(unexamined(name, files), decisions=decisions)
     with scratch_folder() as scratch:
         copy = Copy(scratch)
         try:
             attempt = s.attempt
             copy.doubts += attempt.doubts
-            is_punctual = facts.late and any(not parse_name(raft.name).late for raft in attempt.rafts)
+            is_punctual = s.late and any(not raft.name.late for raft in attempt.rafts)
             s = replace(s, undecided=tuple(attempt.undecided), has_punctual_raft=is_punctual)
             choice = choose_solution(copy, copy_submission(attempt.files, copy))
             s = replace(s, **choice._asdict(), packages=packages_of(scratch))

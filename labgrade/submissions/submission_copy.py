@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import IO, NamedTuple
 
 from labgrade.base.wording import shown
+from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
-from labgrade.submissions.export_names import own_name, parse_name, safe_name, without_suffix
+from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
 from labgrade.submissions.find_raft import LAB, Choice, choose, choose_file
 from labgrade.submissions.safe_copy import (
     Copy,
@@ -44,23 +45,23 @@ class Layout(NamedTuple):
     is_merged: bool = False  # whether the student has handed in the files one by one
 
 
-def copy_submission(files: Sequence[Path], copy: Copy) -> Layout:
+def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> Layout:
     """Copy the files of one submission, of which the newest is the last. Raises Refused."""
     parts = _parts(files, copy) if len(files) > 1 else {}
     if len(parts) > 1:
         _copy_parts(parts, copy)
         copy.name_python_files()
         return Layout(is_merged=True)
-    path = next(iter(parts.values()), files[-1])
-    exported = parse_name(path.name).file
-    own = exported or path.name
+    path, name = next(iter(parts.values()), files[-1])
+    own = name.file or path.name
     file_to_open = _only_archive(path) if is_folder(path) else path
     if file_to_open is None:
-        copy.label = f"the folder {shown(own)}" if exported else "the submission"
+        copy.label = f"the folder {shown(own)}" if name.file else "the submission"
         _make_root(copy, own)
         copy.add_folder(path)
     else:
-        own = parse_name(file_to_open.name).file or file_to_open.name
+        if file_to_open != path:
+            own = parse_name(file_to_open.name).file or file_to_open.name
         with open_file(file_to_open, shown(own)) as file:
             kind = kind_of_archive(file, own)
             if not kind:
@@ -134,12 +135,11 @@ def _unpack_inner(copy: Copy) -> None:
             unpack(copy, file, kind)
 
 
-def _parts(files: Sequence[Path], copy: Copy) -> dict[str, Path]:
+def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]:
     """The files that can hold a Raft, by their names in the copy."""
-    parts: dict[str, Path] = {}
-    for path in files:
-        name = parse_name(path.name)
-        own = own_name(path)
+    parts: dict[str, HandedInFile] = {}
+    for file in files:
+        path, name, own = file.path, file.name, file.own_name
         if name.text or not can_hold_raft(path):
             copy.note(f"left out {shown(own) or 'the online text'}: it can hold no Raft")
             continue
@@ -149,11 +149,11 @@ def _parts(files: Sequence[Path], copy: Copy) -> dict[str, Path]:
             copy.note(f"left out an earlier {shown(own)}")
         elif own in parts:
             copy.doubts.append(f"{shown(own)} was handed in twice: {shown(name.file or path.name)} is graded")
-        parts[own] = path
+        parts[own] = file
     if "raft.py" in parts:
-        plain = parse_name(parts["raft.py"].name)
-        for own in [own for own, path in parts.items() if kind_by_name(path.name)]:
-            archive = parse_name(parts.pop(own).name)
+        plain = parts["raft.py"].name
+        for own in [own for own, (path, _) in parts.items() if kind_by_name(path.name)]:
+            archive = parts.pop(own).name
             if archive.upload > plain.upload:
                 copy.doubts.append(f"raft.py is graded, and not {shown(archive.file)}, which came after it")
             else:
@@ -161,11 +161,11 @@ def _parts(files: Sequence[Path], copy: Copy) -> dict[str, Path]:
     return parts
 
 
-def _copy_parts(parts: dict[str, Path], copy: Copy) -> None:
+def _copy_parts(parts: dict[str, HandedInFile], copy: Copy) -> None:
     """Copy several files as if they lay in one folder."""
     copy.label = whole = f"the submission of {len(parts)} files"
     _make_root(copy, "")
-    for own, path in parts.items():
+    for own, (path, _) in parts.items():
         copy.below = f"{own}/"
         if is_folder(path):
             make_folder(copy.root / own)

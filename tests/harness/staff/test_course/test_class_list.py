@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.base.errors import GradingError
+from labgrade.platforms import platform_called
 from labgrade.results.gradebooks import scores_of_students, write_scores
 from labgrade.results.grades import Grade
 from labgrade.students.lateness import is_late
@@ -117,7 +118,10 @@ SPELLINGS: dict[str, tuple[list[list[str]], str, str, str]] = {  # a table, its 
 
 
 def submissions(grades: Iterable[Grade]) -> list[Submission]:
-    return [Submission(Path(g.path), g.name, g.student, g.id, platform=g.platform, digest=g.name) for g in grades]
+    return [
+        Submission(Path(g.path), g.name, g.student, g.id, platform=platform_called(g.platform), digest=g.name)
+        for g in grades
+    ]
 
 
 def matched(grades: Iterable[Grade], roster: Roster | None) -> Matches:
@@ -386,7 +390,7 @@ def test_worksheet_of_moodle_may_have_a_student_twice() -> None:
     """The student is in two groups. Otherwise nobody in the class would be late."""
     table = moodle()
     roster = Roster("\n".join(map("|".join, [*table, table[2]])).encode(), "class.csv")
-    assert (roster.platform, [s.late for s in roster.students]) == ("moodle", [False, True, False, None, True])
+    assert (roster.platform.name, [s.late for s in roster.students]) == ("moodle", [False, True, False, None, True])
     matches = matched(submitted("Moodle").values(), roster)
     names = [[student.name for student in found] for found in matches.students.values()]
     assert names == [[name] for name in NAMES[:3]]
@@ -437,7 +441,7 @@ def test_only_canvas_adds_a_test_student() -> None:
 def test_capital_student_numbers_are_not_identifiers_of_moodle() -> None:
     """Otherwise the column Status would make this list a worksheet of Moodle, which must have a column for the grade."""
     roster = Roster(b"Name,Student ID,Status\nAda Bos,STU1001,enrolled\nBen Eng,STU1002,enrolled\n", "class.csv")
-    assert (ScoreColumn(roster, "").index, roster.platform) == (3, "")
+    assert (ScoreColumn(roster, "").index, roster.platform.name) == (3, "")
 
 
 def test_scores_are_not_written_into_a_column_without_a_name() -> None:

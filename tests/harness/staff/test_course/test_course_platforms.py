@@ -15,7 +15,7 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.base.selection import collect
-from labgrade.results.gradebooks import CANVAS, MOODLE
+from labgrade.platforms import canvas, moodle
 from labgrade.running import batch
 from staff.support import browser
 from staff.support.instant_judge import judge_at_once
@@ -100,7 +100,7 @@ def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monke
         hand_in(folder, f"{student}_{id}_assignsubmission_file_", number)
     assert main(["grade", *map(str, folder.iterdir()), "--out", str(out), "--policy", str(policy), "--seed", "1"]) == 0
     rows = rows_of(out / "moodle.csv")
-    assert tuple(rows[0]) == MOODLE
+    assert tuple(rows[0]) == moodle.COLUMNS
     assert [tuple(row.values()) for row in sorted(rows, key=lambda row: row["Identifier"])] == [
         (f"Participant {id}", student, f"{expected(n, late=False):g}", "-")
         for n, (student, id) in enumerate(CLASS)
@@ -124,7 +124,7 @@ def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path, monke
         hand_in(folder, f"{last_first}{late}_{id}_{90000 + number}_", number)
     assert main(["grade", *map(str, folder.iterdir()), "--out", str(out), "--policy", str(policy), "--seed", "1"]) == 0
     points_possible, *rows = rows_of(out / "canvas.csv")
-    assert tuple(points_possible) == (*CANVAS, "Raft (4711)")
+    assert tuple(points_possible) == (*canvas.COLUMNS, "Raft (4711)")
     assert (points_possible["Student"].strip(), points_possible["Raft (4711)"]) == ("Points Possible", "20")
     scores = {row["ID"]: float(row["Raft (4711)"]) for row in rows}
     assert scores == {str(id): expected(n, n in LATE) for n, (_, id) in enumerate(CLASS) if has_raft(n)}

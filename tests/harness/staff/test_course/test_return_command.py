@@ -80,7 +80,7 @@ def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course:
     assert "questions" not in course.grade()  # the groups are kept
     assert course.upload(key=1) == {"70": "12.5", "71": "12.5", "72": "25"}
     assert not Path("out/canvas.csv").exists()
-    names = ("adabos_70_9001", "ngchloe_72_9002", "team1_71_9001")  # no other number may stand before the user's
+    names = ("ngchloe_72_9002", "team1_71_9001")  # one for a group; no other number may stand before the user's
     assert course.feedback_zip() == [f"{name}_feedback.html" for name in names]
     words = re.sub(r"<style>.*</style>|<[^>]*>", " ", Path("out/feedback/team_1_71.html").read_text(), flags=re.DOTALL)
     assert re.search(r"Ada Bos, Ben Eng.*late: 12.5 points are lost.*12.5\s+of 25 points.*25 of 25", words, re.DOTALL)

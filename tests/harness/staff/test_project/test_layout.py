@@ -32,7 +32,8 @@ FOLDERS = {
     "labgrade": [
         "worker",
         "base",
-        "sandbox submissions",
+        "sandbox platforms",
+        "submissions",
         "students",
         "store",
         "running results handout",

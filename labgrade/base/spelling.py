@@ -1,0 +1,19 @@
+"""Names in a form that ignores accents, case and punctuation."""
+
+from __future__ import annotations
+
+import functools
+import re
+import unicodedata
+
+
+@functools.cache
+def words(text: str) -> tuple[str, ...]:
+    """The words of a name without accents and case, so that "Bos, Björn" and "bjorn_bos" have the same."""
+    plain = "".join(c for c in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(c))
+    return tuple(re.findall(r"[^\W_]+", plain))
+
+
+def letters(text: str) -> str:
+    """The words of a name without spaces between them."""
+    return "".join(words(text))

@@ -1,0 +1,108 @@
+"""Canvas. Paths in this module are those of its source."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from labgrade.base.spelling import letters
+from labgrade.platforms.common import ClassList, ExportName, Gradebook, HandedInFile, Platform, Score
+
+MAX_NUMBERS_APART = 20  # between two files of one attempt; Canvas numbers the files of all its users in one sequence
+
+# "doejane_LATE_12345_67890_raft.zip" (lib/content_zipper.rb): the name of the student or the group, whether it is late,
+# the user's ID, the attachment's ID, and the student's name for the file. Each upload has a new attachment ID, of at
+# least four digits. This tells Canvas's names from names such as "lab_2024_12_ann.py".
+AFTER_STUDENT = re.compile(r"(?P<late>_LATE)?_(?P<id>[1-9]\d*)_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
+# "LATE_anon_Ab3xY_67890_raft.zip", if the assignment is graded anonymously.
+ANONYMOUS = re.compile(r"(?P<late>LATE_)?(?P<id>anon_[A-Za-z0-9]{5})_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
+ASSIGNMENT_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
+COLUMNS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
+
+
+class Canvas(Platform):
+    name, title = "canvas", "Canvas"
+    numbers_uploads = marks_late_files = True
+    user_column = "id"
+    list_name = "gradebook"
+
+    def readings(self, text: str) -> list[ExportName]:
+        """A group's name may end in a number, and a student's name for a file may begin with one.
+
+        So "team_12_3456_7890_raft.py" is from the user 3456 of "Team_12", or from the user 12 of "Team". Two kinds of
+        name are unusual. A name without a letter may be a date, as in "2026_12_2501_ada.py". And Canvas removes the
+        underscores around a number inside a name, though not if a space stands between them.
+        """
+        anonymous = ANONYMOUS.fullmatch(text)
+        found = [self._reading("", anonymous)] if anonymous else []
+        for underscore in re.finditer("_", text):
+            student = text[: underscore.start()]
+            if re.search(r"[\s.]", student) or "LATE" in student.split("_"):
+                break
+            if rest := AFTER_STUDENT.fullmatch(text, underscore.start()):
+                may_be_date = not rest["late"] and not re.search(r"[^\W\d_]", student)
+                is_unusual = bool(anonymous or may_be_date or re.search(r"_\d+_", student))
+                found.append(self._reading(student, rest)._replace(is_unusual=is_unusual))
+        return found
+
+    def _reading(self, student: str, found: re.Match[str]) -> ExportName:
+        return ExportName(student, found["id"], bool(found["late"]), found["file"], self, int(found["upload"]))
+
+    def own_name(self, file: str) -> str:
+        """Canvas renames a student's second raft.py to raft-1.py, which this undoes."""
+        return re.sub(r"-\d+(?=(\.\w+)*$)", "", file)
+
+    def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
+        are_two_attempts = (
+            new.name.late != old.name.late or new.path.parent != old.path.parent or new.own_name == old.own_name
+        )
+        distance = new.name.upload - old.name.upload
+        return old.name.upload > 0 and distance > (0 if are_two_attempts else MAX_NUMBERS_APART)
+
+    def feedback_name(self, student: str, id: str, upload: int) -> str:
+        """The first two numbers must be the user's, and that of a file in the user's last attempt.
+
+        "Re-Upload Submissions" gives the page to every member of the user's group (app/models/abstract_assignment.rb).
+        """
+        if not upload:
+            return ""
+        name = re.sub(r"^(\d*)$", r"group\1", letters(student))
+        return f"{name}_{id}_{upload}_feedback.html" if id.isdigit() else f"{id}_{upload}_feedback.html"
+
+    def has_exported(self, table: ClassList) -> bool:
+        """People delete the row "Points Possible" before they sort a gradebook. Its titles remain."""
+        return bool(table.points_possible) or {"ID", "SIS Login ID", "Section"} <= set(table.titles)
+
+    def is_test_student(self, name: str) -> bool:
+        return name in ("Student, Test", "Test Student")  # the second from two columns
+
+    def score_columns(self, table: ClassList, assignment: str) -> tuple[list[int], list[int]]:
+        columns = [c for c, title in enumerate(table.titles) if ASSIGNMENT_NUMBER.search(title)]
+        fitting = [c for c in columns if assignment in ("", ASSIGNMENT_NUMBER.sub("", table.titles[c]))]
+        if len(fitting) == 1 or self.needs_score_column(table):
+            return fitting, columns
+        return super().score_columns(table, assignment)
+
+    def needs_score_column(self, table: ClassList) -> bool:
+        """A gradebook that somebody has edited may get a new column, like any other table."""
+        return bool(table.points_possible)
+
+    def maximum_cells(self, table: ClassList, row: int, column: int) -> list[str]:
+        return [*table.points_possible[column : column + 1], *table.cells(row, "max")]
+
+    def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
+        """A table for the Gradebook's "Import" (lib/gradebook_importer.rb).
+
+        Canvas finds a student by `ID`, which the names of anonymous submissions lack. It uses "Points Possible" only
+        if the import creates the assignment.
+        """
+        rows = [[name, id, "", "", "", points] for name, id, points in scores if id.isdigit()]
+        points_possible = ["    Points Possible", "", "", "", "", maximum]
+        advice = (
+            f"the assignment must have {maximum:g} points in Canvas, which does not scale scores. For another maximum, "
+            "pass the gradebook with --roster instead, and for a group assignment --groups as well"
+        )
+        anonymous = len(scores) - len(rows)
+        left_out = f"Canvas cannot import grades of anonymous submissions: enter {anonymous} from grades.csv by hand"
+        table = [points_possible, *rows] if rows else []
+        return Gradebook([*COLUMNS, assignment], table, advice, left_out if anonymous else "")

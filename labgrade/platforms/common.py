@@ -1,0 +1,166 @@
+"""The interface of a platform, and the values that it takes and returns."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Literal, NamedTuple, Protocol
+
+Status = Literal["", "submitted", "draft", "no submission"]  # "" if the class list does not tell
+
+
+class ClassList(Protocol):
+    """The table of a class list (labgrade.students.roster.Roster)."""
+
+    titles: list[str]
+    columns: dict[int, str]  # the kinds of the columns that are understood (labgrade.students.roster_columns)
+    points_possible: list[str]  # Canvas's row with the maximum scores; empty if there is none
+
+    def cell(self, row: int, column: int) -> str: ...
+    def cells(self, row: int, *kinds: str) -> list[str]: ...
+
+
+class Score(NamedTuple):
+    """A score to upload, with the name and the number from the submission's file name."""
+
+    student: str
+    id: str
+    points: float
+
+
+class Gradebook(NamedTuple):
+    """A table of scores that a platform imports. Without rows, there is nothing to import."""
+
+    header: Sequence[str]
+    rows: Sequence[Sequence[object]]
+    advice: str  # for the person who uploads it
+    left_out: str = ""  # what to do with the scores that it cannot have
+
+
+class Platform:
+    """A course platform. The defaults describe files and class lists that people have made; that platform is false."""
+
+    name = ""  # in stored files
+    title = ""  # in messages
+    exports_folders = False  # whether a student's files may lie in a folder that the platform has named
+    numbers_uploads = False  # whether each uploaded file has a number of its own, which grows with time
+    numbers_groups = False  # whether the number in the name of a group's file is the group's, and not a member's
+    marks_late_files = False  # whether a file's name tells that it is late
+    keeps_full_names = False  # whether a file's name spells the student's name as people do
+    lists_status = False  # whether its class list describes each student's last attempt
+    user_column = "canvasuserid"  # the title of a class list's column with Canvas's numbers, in the form of `letters`
+    list_name = "class list"  # the platform's term
+
+    def __bool__(self) -> bool:
+        return bool(self.name)
+
+    def __repr__(self) -> str:
+        return f"<platform {self.name!r}>"
+
+    # -- exported files
+
+    def readings(self, text: str) -> list[ExportName]:
+        """Each way to read a text as the name of an exported file, the most usual first."""
+        return []
+
+    def own_name(self, file: str) -> str:
+        """The student's name for a file that the platform calls `file`, apart from what it puts before the name."""
+        return file
+
+    def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
+        """Whether `new` is certainly from a later attempt than `old`."""
+        return False
+
+    def feedback_name(self, student: str, id: str, upload: int) -> str:
+        """The name under which the platform finds the submission of a feedback page; "" if there is none."""
+        return ""
+
+    # -- class lists
+
+    def has_exported(self, table: ClassList) -> bool:
+        """Whether a table is this platform's class list."""
+        return False
+
+    def is_test_student(self, name: str) -> bool:
+        """Whether a row is the platform's own."""
+        return name == "Student, Test"  # Canvas's, which people copy into their own lists
+
+    def status(self, table: ClassList, row: int) -> Status:
+        """Whether a student has handed something in."""
+        return ""
+
+    def is_late(self, table: ClassList, row: int) -> bool | None:
+        """Whether a student was late, according to a row without dates; None if the row does not tell."""
+        return None
+
+    def score_columns(self, table: ClassList, assignment: str) -> tuple[list[int], list[int]]:
+        """The columns that may take this assignment's scores, and all columns with scores."""
+        columns = [c for c, kind in table.columns.items() if kind == "grade"]
+        return columns, columns
+
+    def needs_score_column(self, table: ClassList) -> bool:
+        """Whether the scores must go into a column that the class list already has."""
+        return bool(self)
+
+    def maximum_cells(self, table: ClassList, row: int, column: int) -> list[str]:
+        """The cells that may have a student's maximum for the scores in `column`. The first one counts."""
+        return table.cells(row, "max")
+
+    def is_locked(self, table: ClassList, row: int, column: int) -> bool:
+        """Whether the platform's import will skip a student's score in `column`."""
+        return False
+
+    # -- uploads
+
+    def required_columns(self, table: ClassList, rows: Sequence[int]) -> list[int]:
+        """The columns that the import requires, apart from those with known titles. `rows` are the students'."""
+        return []
+
+    def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
+        """The table to upload if the staff has not passed the platform's own class list."""
+        return Gradebook((), (), "")
+
+    def advice_on_zeros(self, students: Sequence[str]) -> list[str]:
+        """What to do for the students who have 0 points."""
+        return []
+
+
+NO_PLATFORM = Platform()
+
+
+class ExportName(NamedTuple):
+    """The facts in the name of an exported file. Any other name is the file's own, and says nothing else."""
+
+    student: str  # or the group
+    id: str  # digits, "anon_Ab3xY" from an anonymous assignment in Canvas, or "" for Moodle's default group
+    late: bool
+    file: str  # the student's own name for it
+    platform: Platform = NO_PLATFORM
+    upload: int = 0  # Canvas's number for the file: a newer file has a greater one
+    text: bool = False  # typed into Moodle's page
+    is_unusual: bool = False  # whether this reading counts only if the class list supports it
+
+    @classmethod
+    def plain(cls, text: str) -> ExportName:
+        """Read a name as the file's own."""
+        return cls("", "", False, text)
+
+    @property
+    def who(self) -> tuple[Platform, str, str] | None:
+        """The student, as an export identifies them; None if the name is no exported file's."""
+        return (self.platform, self.id, self.student) if self.platform else None
+
+
+class HandedInFile(NamedTuple):
+    """A file or folder, with the reading of its name that counts."""
+
+    path: Path
+    name: ExportName
+
+    @property
+    def own_name(self) -> str:
+        return self.name.platform.own_name(self.name.file)
+
+    @property
+    def time(self) -> float:
+        return self.path.lstat().st_mtime

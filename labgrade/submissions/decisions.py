@@ -1,0 +1,20 @@
+"""The staff's decisions about a submission."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labgrade.platforms.common import Status
+
+
+@dataclass(frozen=True, slots=True)
+class Decisions:
+    """The staff's answers about one submission. They outlast its files, except where a comment says otherwise."""
+
+    late: bool | None = None  # `--late` or `--on-time`; None if the staff has not decided
+    assigned: str = ""  # `assign`: the ID, e-mail address or name of its author
+    senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the user's number
+    rejected: tuple[str, ...] = ()  # `regrade --file`: keys of attempts that lost (labgrade.submissions.last_attempt)
+    replaced_upload: int = 0  # `regrade --file`: Canvas's number for the newest file that was replaced
+    removed: bool = False  # `remove`; until its files change
+    answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change

@@ -1,0 +1,36 @@
+"""A submission as the fields of `submission.json`, where its decisions stand beside its facts."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labgrade.platforms import platform_called
+from labgrade.platforms.common import Platform
+from labgrade.submissions.decisions import Decisions
+from labgrade.submissions.submission import Submission
+
+DECISIONS = [field.name for field in dataclasses.fields(Decisions) if field.name != "late"]
+
+
+def as_fields(s: Submission) -> dict[str, Any]:
+    """Convert a submission to JSON's types. Paths become base64, because their bytes may be no UTF-8."""
+    fields = msgspec.to_builtins(s, enc_hook=lambda x: x.name if isinstance(x, Platform) else os.fsencode(x))
+    decisions = fields.pop("decisions")
+    return {**fields, "decided": decisions.pop("late") is not None, **decisions}
+
+
+def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> Submission:
+    """Undo `as_fields`, given the paths and the other fields. Raises the usual errors if these are damaged."""
+    facts: dict[str, Any] = {name: tuple(x) if isinstance(x, list) else x for name, x in fields.items()}
+    decisions = {name: facts.pop(name) for name in DECISIONS if name in facts}
+    platform, decided = platform_called(facts.pop("platform", "")), facts.pop("decided", None)
+    s = Submission(path, files=files, platform=platform, **facts)
+    if decided is None:  # earlier releases did not store it
+        decided = s.late != s.export_name.late
+    decisions["late"] = s.late if decided else None
+    return dataclasses.replace(s, decisions=msgspec.convert(decisions, Decisions))
