@@ -11,6 +11,7 @@ are read, and numbers events and calls listeners with many at once.
                                                            The other fields describe the trial:
      "test", "seed", "mode": "real", "virtual" or "isolated", "solution", "digest": of its files,
      "cause", "message": of the failure, "facts": its full text, "causes": likely causes, "repeat": the command,
+     "recorded_facts": changes of fields that explain the failure, a line each,
      "broken": rules of the paper, [{"rule", "message", "t", "events": the numbers of two contradictory events}, ...],
      "races": [{"summary", "owner": for example "server 0", "t", "report"}, ...],
      "interrupted": true if Ctrl-C has ended the trial,

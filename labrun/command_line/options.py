@@ -42,6 +42,17 @@ def _parse_share(text: str) -> float:
     return share
 
 
+def parse_fields(text: str) -> tuple[str, ...]:
+    """Read the value of --watch: names of fields, with or without `self.`, separated by commas."""
+    names = tuple(name.strip().removeprefix("self.") for name in text.strip(", ").split(","))
+    for name in names:
+        if not all(step.isidentifier() for step in name.split(".")):
+            raise pytest.UsageError(
+                f"--watch takes names of fields without indices, such as votedFor,log.entries, not {name!r}"
+            )
+    return names
+
+
 class Amount(NamedTuple):
     """How long a hunt lasts. One of the fields is None."""
 
@@ -119,6 +130,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "warning in each trial ('warn'), or a failure ('fail', the same as --paper)",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
+    "--watch": {
+        "metavar": "FIELD,...",
+        "help": "in virtual time: print each change of these fields of your servers, with its line, and add the "
+        "changes to --columns. A field may be a path, such as log.entries",
+    },
     "--which-half": {
         **FLAG,
         "help": "for lab 3: run a failed test again with the reference Raft and with the reference service, and say "

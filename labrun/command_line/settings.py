@@ -25,6 +25,7 @@ from labrun.command_line.options import (
     get_option,
     parse_amount,
     parse_count,
+    parse_fields,
     words_of,
 )
 from labrun.command_line.seeds import Seeds, read_seeds
@@ -61,6 +62,7 @@ class Settings:
     taken: list[str]  # options that belong to another plugin or a conftest.py
     repeatable: list[str]  # --raft and --service with their values, for repeat commands
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
+    watch: tuple[str, ...] = ()  # the fields whose changes are printed
 
     @property
     def paper(self) -> bool:
@@ -142,6 +144,7 @@ def _read(config: pytest.Config) -> Settings:
     which_half = bool(get_option(config, "--which-half"))
     share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
     paper, paper_rules = get_option(config, "--paper"), get_option(config, "--paper-rules")
+    watch = () if get_option(config, "--watch") is None else parse_fields(get_option(config, "--watch"))
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
         (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
@@ -149,6 +152,8 @@ def _read(config: pytest.Config) -> Settings:
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
+        (watch and isolate, "--watch cannot see the fields of servers in other processes: remove --isolate"),
+        (watch and not sim, "--watch records fields in virtual time only, not on real threads: add --sim"),
         (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
         (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
         (hunt and sim_check, "--hunt runs its own scenarios: remove --sim-check"),
@@ -168,6 +173,8 @@ def _read(config: pytest.Config) -> Settings:
         raise pytest.UsageError(
             "--picture shows a single run: with --trials use --report DIR, which contains pictures of failures"
         )
+    if watch and trials > 1:
+        raise pytest.UsageError("--watch shows a single run: write --trials 1, and choose the trial with --seed")
     if share is not None and not race:
         _warn(config, "--race-share has no effect without --race")
     if schedule and not sim:
@@ -186,6 +193,7 @@ def _read(config: pytest.Config) -> Settings:
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,
         picture=bool(get_option(config, "--picture")),
+        watch=watch,
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
         repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],

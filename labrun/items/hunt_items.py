@@ -32,6 +32,7 @@ from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
 from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
+from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
 from labrun.trials_table import counted
 from labsim import Unsupported
@@ -108,7 +109,7 @@ class HuntRunner(ItemRunner):
             with no_output():
                 found = self._repeat_last() or self.hunt.run()
         except KeyboardInterrupt:
-            if self.hunt.last and (self.settings.picture or self.settings.columns):
+            if self.hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
                 self._repeat_with_journal(self.hunt.last)
             raise
         finally:
@@ -129,6 +130,8 @@ class HuntRunner(ItemRunner):
         self.execution = self._target.trial(
             outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
         )
+        if self.settings.watch or self.settings.picture:
+            self.execution.window = Window()
         try:
             with no_output():
                 self.execution.run()

@@ -40,7 +40,7 @@ from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import causes_of
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector
+from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
 from labrun.trials.which_half import TRIALS, Half, compare_halves
 from labrun.trials.world_trial import no_output
 from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
@@ -113,9 +113,9 @@ class ItemRunner(ABC):
         TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
 
     def report_ctrl_c(self, error: KeyboardInterrupt) -> None:
-        """Leave the picture or the columns of the running trial for the terminal, if the user has asked for them."""
+        """Leave the views of the running trial that the user has asked for, such as its picture, for the terminal."""
         config, s = self.item.config, self.settings
-        if self.execution.journal is None or not (s.picture or s.columns):
+        if self.execution.journal is None or not (s.picture or s.columns or s.watch):
             return
         record = Record(
             nodeid=self.item.nodeid,
@@ -196,7 +196,8 @@ class LabTestRunner(ItemRunner):
         keep_journal = s.trials == 1 or s.sim_check or s.columns
         how |= {"schedule": s.schedule, "race_share": s.race_share, "keep_journal": keep_journal}
         if not s.isolate:
-            return VirtualTrial(*what, **how, sim_check=s.sim_check)
+            window = Window() if s.watch or s.picture else None
+            return VirtualTrial(*what, **how, sim_check=s.sim_check, window=window)
         from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial  # not on Windows
 
         return (IsolatedTrial if s.sim else RealTimeIsolatedTrial)(*what, **how)
@@ -214,7 +215,7 @@ class LabTestRunner(ItemRunner):
             yield
             if self.execution.trial:
                 self.settings.leaked += self.execution.trial.leaked
-            self.execution.trial = self.execution.rules = self.execution.journal = None
+            self.execution.trial = self.execution.rules = self.execution.journal = self.execution.recording = None
             self.caught_warnings = ()
 
     def run(self) -> None:
@@ -281,6 +282,7 @@ class LabTestRunner(ItemRunner):
     def _first_failure_of(self, half: Half) -> int | None:
         """Run the test with one half of the user's solution. Return the first seed that fails, or None."""
         s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
+        s.watch, s.picture = (), False
         if half == "Raft":
             s.service = find_service(str(REFERENCE_SERVICE), HOME)
         else:

@@ -64,6 +64,13 @@ class Terminal:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         return reporter is not None and bool(reporter.isatty)
 
+    @property
+    def _prints_sections(self) -> bool:
+        """Whether pytest will print the sections of a failure's report."""
+        option = self.config.getoption
+        has_reports = not option("no_summary", False) and option("tbstyle", "no") not in ("no", "line")
+        return has_reports and option("showcapture", "no") == "all"
+
     def _wrapped(self, text: str) -> str:
         return "\n".join(wrap(text, terminal_width(self.config))) if self._is_terminal else text
 
@@ -152,6 +159,8 @@ class Terminal:
         if hasattr(report, "node"):  # from a worker of xdist
             for line in record.lines:
                 self.show(line, report.nodeid)
+        if hasattr(report, "lab_watched") and not (report.failed and self._prints_sections):
+            self._show_watched(report)
         if not report.failed:
             return
         no_summary = self.config.getoption("no_summary", False)
@@ -163,6 +172,18 @@ class Terminal:
         facts = [f"  {fact}" for fact in record.facts]
         for line in [record.message, *facts, *causes, *[f"repeat with: {record.repeat}"] * no_summary]:
             self._write(self._wrapped(f"    {line}"), report.nodeid)
+
+    def _show_watched(self, report: pytest.TestReport) -> None:
+        """Print the output of --watch, which a failure's report would have among its sections."""
+        from labrun.items.trial_report import wrap_sections  # not above, because it imports the whole lab
+
+        if not self.config.pluginmanager.hasplugin("terminalreporter"):
+            return
+        sections, width = report.lab_watched, terminal_width(self.config)
+        if self._is_terminal:
+            sections = wrap_sections(sections, width)
+        for title, text in _coloured(sections) if self.config.get_terminal_writer().hasmarkup else sections:
+            self._write(f"{f' {title} ':-^{width}}\n{text}", report.nodeid)
 
     def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
         """Make the record of a lab test whose process has ended or whose fixtures have failed."""

@@ -21,6 +21,7 @@ from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.items.wrapping import wrap
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
+from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
 from labrun.trials.trial_run import RaceFound, TrialRun
@@ -30,8 +31,10 @@ from labwatch import Journal
 from labwatch.picture import page, write
 from labwatch.views.step_log import shorten_log
 from labwatch.views.text_timeline import columns, painted
+from labwatch.views.watched_fields import Watch
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
+WATCHED = "watched fields"  # the title of the section that --watch adds
 SCENARIO = "save this as test_scenario.py"  # begins the title of the section that a hunt adds
 MAX_RACES = 10  # described in full
 MAX_COLUMNS_LINES = 60  # the last lines of --columns
@@ -55,6 +58,7 @@ class TrialReport:
         self._error = error
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
+        self._recording = run.recording  # None if the changes of fields were not recorded
         self._races = run.findings.races
         self._service = run.service
         self._rules = run.rules
@@ -72,6 +76,8 @@ class TrialReport:
                 report.longrepr = f"{type(self._error).__name__}: {self._error}"
             report.sections = [(title, text) for title, text in self._sections(report.sections) if text]
             report.lab_message = self._whole_message()  # type: ignore[attr-defined]
+        if self._settings.watch:
+            report.lab_watched = self._watched_sections(failed=report.failed)  # type: ignore[attr-defined]
         report.lab = self._record  # type: ignore[attr-defined]
 
     def _whole_message(self) -> str:
@@ -85,6 +91,7 @@ class TrialReport:
         if self._journal is not None and self._settings.picture:
             self._write_picture(self._journal)
         sections = [
+            (WATCHED, self._watched_fields),
             (COLUMNS, self._columns()),
             ("no picture", self._picture_error),
             (REPEAT_WITH, self._record.repeat),
@@ -112,7 +119,7 @@ class TrialReport:
         folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
         try:
             path = (folder or picture_folder(self._config)) / name
-            write(path, page(journal.lines(**self._header)))
+            write(path, page(journal.lines(**self._header), self._recording))
             self._record = self._record.changed(picture=name if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
@@ -154,6 +161,7 @@ class TrialReport:
             "message": record.message,
             "facts": facts_of(self._error) if self._error is not None else "",
             "interrupted": isinstance(self._error, KeyboardInterrupt),
+            "recorded_facts": record.facts,
             "causes": record.causes,
             "repeat": record.repeat,
             "broken": [
@@ -187,6 +195,7 @@ class TrialReport:
             ("no journal", self._journal_error),
             ("the paper's rules", "\n".join(self._rule_lines())),
             ("data races", self._describe_races()),
+            (WATCHED, self._watched_fields),
             (COLUMNS, self._columns()),
             *_without_repeated_log(captured_output),
             ("state that servers share without --isolate", "\n".join(shared_state)),
@@ -229,13 +238,35 @@ class TrialReport:
             reports.append(f"and {len(self._races) - MAX_RACES} more, perhaps with the same cause")
         return "\n\n".join(reports)
 
-    def _columns(self) -> str:
-        """The end of the journal as text with one column for each server, for --columns."""
+    @cached_property
+    def _watch(self) -> Watch | None:
+        names = self._settings.watch
+        return Watch(self._recording, names) if names and self._recording else None
+
+    @cached_property
+    def _watched_fields(self) -> str:
+        """The changes of the fields that --watch names, and advice if a name is unknown."""
+        return "\n".join(map(shown, [*self._watch.lines(), *self._watch.problems()])) if self._watch else ""
+
+    def _watched_sections(self, *, failed: bool) -> list[Section]:
+        """Return the output of --watch for a trial without a failure's report: the list of changes, or the columns."""
+        if self._watch is None:
+            sections = [(WATCHED, "a hunt shows the fields only of a scenario that fails")] * bool(self._settings.hunt)
+        elif self._settings.columns and not failed:
+            problems = "\n".join(map(shown, self._watch.problems()))
+            sections = [(COLUMNS, self._columns(last=None)), (WATCHED, problems)]
+        else:
+            sections = [(WATCHED, self._watched_fields)]
+        return [(title, text) for title, text in sections if text]
+
+    def _columns(self, last: int | None = MAX_COLUMNS_LINES) -> str:
+        """The last lines of the journal as text with one column for each server, for --columns."""
         if self._journal is None or not self._settings.columns:
             return ""
         width = terminal_width(self._config)
+        changes = self._watch.changes if self._watch else ()
         try:
-            return "\n".join(columns(self._journal, width=width, last=MAX_COLUMNS_LINES, marks=self._marks))
+            return "\n".join(columns(self._journal, width=width, last=last, marks=self._marks, changes=changes))
         except Exception as e:
             return _describe_error(e)
 

@@ -2,7 +2,8 @@
 
     write(path, page(journal.lines(test="TestReElection2A", message="expected one leader, got none: ...", ...)))
 
-It needs only the lines of a journal and their header, so it can also be created from a journal file.
+It needs only the lines of a journal and their header, so it can also be created from a journal file. With the trial's
+recording (labwatch.state), it also shows the servers' fields and logs at any time.
 
 Guarantees:
 
@@ -10,6 +11,7 @@ Guarantees:
 - The data of the trial is stored as compressed JSON in base64, and is shown as text. So it cannot end the script
   element or become markup.
 - A page has at most 60 KB plus MAX_DATA characters for the trial. It shows only the end of a longer trial, and says so.
+  The changes of fields take at most MAX_FIELDS of these characters.
 - `ours` creates a new page from the data of another page. So graders need not trust a page from a submission's process.
 - A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
   and the check that failed. Without either, it shows the whole trial.
@@ -35,26 +37,31 @@ from typing import Any
 import msgspec
 
 from labwatch.picture.data import Mark, Message, Trial
+from labwatch.picture.field_data import field_data
+from labwatch.state.recording import Recording
 
-SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "picture.js")
+SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "fields.js", "logs.js", "picture.js")
 MORE_POLICY = "base-uri 'none'; form-action 'none'"  # not covered by default-src
 MODES = {"real": "real threads", "virtual": "virtual time", "isolated": "isolated processes"}
 MAX_DATA = 1_900_000  # characters of compressed data
+MAX_FIELDS = 900_000  # characters of compressed data
 MAX_PAGE = 2_000_000  # bytes of a page
 MAX_TRIAL = 50_000_000  # bytes of data, unpacked
 DATA = re.compile('<script id="data"[^>]*>([A-Za-z0-9+/=]*)</script>')
 
 
-def page(lines: Iterable[str]) -> str:
+def page(lines: Iterable[str], recording: Recording | None = None) -> str:
     """Return the page for a journal, given by its lines (labwatch.Journal.lines, or a journal file)."""
     head, *events = [line for line in map(_decoded, lines) if line is not None] or [None]
     left_out = 0
+    trial = Trial([head, *events])
+    fields = _encoded_fields(recording, trial)
     while True:
-        trial = Trial([head, *events[left_out:]])
-        data = _packed(trial, left_out)
+        data = _packed(trial, left_out, fields)
         if len(data) <= MAX_DATA or left_out == len(events):
             return _filled(trial.head.test, data)
         left_out = (left_out + len(events) + 1) // 2
+        trial = Trial([head, *events[left_out:]])
 
 
 def ours(page: str, title: str) -> str:
@@ -93,7 +100,19 @@ def _decoded(line: str) -> Any:
         return None
 
 
-def _packed(trial: Trial, left_out: int) -> str:
+def _encoded_fields(recording: Recording | None, trial: Trial) -> bytes:
+    """Return the last changes of fields that fit into MAX_FIELDS, as JSON."""
+    most = len(recording.changes) if recording else 0
+    while recording and most:
+        fields = msgspec.json.encode(field_data(recording, trial, most))
+        size = len(fields) if len(fields) < MAX_FIELDS // 2 else len(_compressed(fields))
+        if size <= MAX_FIELDS:
+            return fields
+        most = min(most // 2, most * MAX_FIELDS // size)
+    return b"null"
+
+
+def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
     head, alarms = trial.head, trial.alarms
     values: dict[bytes, int] = {}  # by encoded value: its place in the page's list of distinct values
     texts: dict[bytes, int] = {}
@@ -117,6 +136,7 @@ def _packed(trial: Trial, left_out: int) -> str:
             {"method": texts, "label": texts, "fate": texts, "answer": texts, "args": values, "reply": values},
         ),
         "history": trial.history,
+        "fields": msgspec.Raw(fields),
         "texts": list(map(msgspec.Raw, texts)),
         "values": list(map(msgspec.Raw, values)),
     }
@@ -124,8 +144,8 @@ def _packed(trial: Trial, left_out: int) -> str:
 
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
-HEAD = ("test", "message", "seed", "solution", "repeat", "causes", "unsent", "interrupted")
-TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "elections")
+HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted")
+TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "elections", "snapshots")
 
 
 def _columns(

@@ -18,6 +18,7 @@ import msgspec
 
 from labwatch.journal import shorten
 from labwatch.message_fields import field_of, kind_of, may_be_prevote, number_of
+from labwatch.picture.log_layout import Accepted
 from labwatch.views.message_text import describe_reply, describe_request
 from labwatch.views.server_roles import ServerRoles
 
@@ -82,6 +83,7 @@ class Head(msgspec.Struct):
     message: str = ""  # of the failure; "" if there was none
     facts: str = ""  # its full text
     repeat: str = ""
+    recorded_facts: list[str] = []  # changes of fields that explain it, a line each
     causes: list[str] = []  # likely ones, a line each
     broken: list[Rule] = []
     races: list[RaceFound] = []
@@ -257,6 +259,8 @@ class Trial:
         self.checks: list[Check] = []
         self._open_checks: dict[int, Check] = {}
         self.network: list[tuple[int, str, bool]] = []  # time, mode, yes
+        self.accepted: list[Accepted] = []
+        self.snapshots: list[tuple[int, int, int]] = []  # time, server, index: made or taken by a service
         self.failed: int | None = None  # the time of the failure
         self.threads: list[str] = []  # their positions when the test failed
         self._facts, self.stuck, self.idle = _split_threads(_with_short_paths(head.facts or head.message))
@@ -267,9 +271,10 @@ class Trial:
         self._calls: dict[int, Message] = {}
         self._applied: dict[int, Mark] = {}  # by index: the first command that a server applied there
         events = [event for line in others if (event := _converted(line, Line))]
-        time = self.begin = _us(events[0].t) if events else 0  # the time of the first event in the journal
+        time = self.begin = microseconds(events[0].t) if events else 0  # the time of the first event in the journal
+        self.first_event = events[0].n if events else 0
         for event in events:
-            time = max(time, _us(event.t))
+            time = max(time, microseconds(event.t))
             message = self._calls.get(event.call)
             if event.n in self._wanted:
                 self._places[event.n] = Place(message.n if message else event.n, event.server, time)
@@ -311,7 +316,14 @@ class Trial:
         return history and msgspec.structs.replace(
             history,
             operations=[
-                (client, kind, value[:MAX_TEXT], _us(called), NEVER if returned is None else _us(returned), place)
+                (
+                    client,
+                    kind,
+                    value[:MAX_TEXT],
+                    microseconds(called),
+                    NEVER if returned is None else microseconds(returned),
+                    place,
+                )
                 for client, kind, value, called, returned, place in history.operations
             ],
         )
@@ -319,13 +331,15 @@ class Trial:
     @property
     def alarms(self) -> list[Alarm]:
         head = self.head
-        found = [Alarm("paper", _us(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
-        found += [Alarm("race", _us(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races]
+        found = [Alarm("paper", microseconds(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
+        found += [
+            Alarm("race", microseconds(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races
+        ]
         if self._differs:
             found.append(self._differs)
         if head.history and (error := head.history.error) is not None:
             text = f"no order of the operations on key {head.history.key[:MAX_TEXT]!r} continues here"
-            found.append(Alarm("history", _us(error), text, detail=head.history.explanation))
+            found.append(Alarm("history", microseconds(error), text, detail=head.history.explanation))
         if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
@@ -337,7 +351,9 @@ class Trial:
 
     def _owner(self, race: RaceFound) -> list[Place]:
         """Return the place of a race, on the lane of the server that owns the variable, or [] if it is unknown."""
-        return [Place(0, lane.server, _us(race.t)) for lane in self.lanes if race.owner == f"server {lane.server}"]
+        return [
+            Place(0, lane.server, microseconds(race.t)) for lane in self.lanes if race.owner == f"server {lane.server}"
+        ]
 
     def _shown(self, numbers: list[int]) -> list[Place]:
         return [self._places[number] for number in numbers if number in self._places]
@@ -395,6 +411,7 @@ class Trial:
         self._see_said(event, time)
         if event.leads:
             self._mark(event, time, "accepted", f"Start({str(event.command)[:MAX_TEXT]}): index {event.index}")
+            self.accepted.append(Accepted(event.n, event.server, event.term or 0, event.index or 0))
 
     # --- messages ---
 
@@ -466,9 +483,11 @@ class Trial:
             )
 
     def _see_applied_snapshot(self, event: Line, time: int) -> None:
+        self.snapshots.append((time, event.server, event.index or 0))
         self._mark(event, time, "installed", f"took a snapshot up to index {event.index}, {event.size} bytes")
 
     def _see_made_snapshot(self, event: Line, time: int) -> None:
+        self.snapshots.append((time, event.server, event.index or 0))
         self._mark(event, time, "snapshot", f"made a snapshot up to index {event.index}, {event.size} bytes")
 
     def _see_saved(self, event: Line, time: int) -> None:
@@ -544,7 +563,7 @@ def _converted(line: Any, struct: type[_Struct]) -> _Struct | None:
         return None
 
 
-def _us(seconds: float) -> int:
+def microseconds(seconds: float) -> int:
     return round(min(max(seconds, 0.0), 1e6) * 1e6)
 
 

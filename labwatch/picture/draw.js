@@ -684,7 +684,7 @@ class Painter {
       c.fillText("network", 8, layout.network + ROW.network / 2 + 0.5);
     }
     drawHistoryNames(this);
-    const time = chosen.cursor ?? chosen.time ?? trial.failed ?? trial.end;
+    const time = chosen.cursor ?? chosen.moment;
     for (let server = 0; server < trial.servers; server++) {
       const y = this.laneY(server);
       if (server === chosen.server) {
@@ -713,6 +713,11 @@ class Painter {
     const { c, theme, chosen, trial } = this;
     this.marked().forEach((i) => this.drawPair(i, 4));
     if (chosen.hover !== undefined) this.drawPair(chosen.hover, 3);
+    if (trial.fields) {
+      c.strokeStyle = theme.chosen;
+      c.lineWidth = 1;
+      line(c, this.x(chosen.moment), this.layout.top, this.x(chosen.moment), this.layout.height);
+    }
     if (chosen.mark !== undefined) {
       c.strokeStyle = theme.chosen;
       c.lineWidth = 2.5;
@@ -771,6 +776,8 @@ class Painter {
       const found = list.filter((item) => near(timeOf(item), most));
       return found.sort((a, b) => Math.abs(this.x(timeOf(a)) - x) - Math.abs(this.x(timeOf(b)) - x))[0];
     };
+    const server = Math.min(trial.servers - 1, Math.floor((y - layout.top) / layout.lane));
+    if (x < layout.gutter && server >= 0) return { server, time: this.chosen.moment };
     if (x < layout.gutter || y < layout.story) {
       const alarm = closest([...trial.alarms.keys()], (i) => trial.alarms[i].time, y < ROW.flags ? 60 : 4);
       return alarm === undefined ? null : { alarm };
@@ -781,14 +788,13 @@ class Painter {
     }
     if (y < layout.network) return findCheck(this, x, y);
     if (y < layout.top) return findOperation(this, x, y);
-    const server = Math.min(trial.servers - 1, Math.floor((y - layout.top) / layout.lane));
     const onBand = Math.abs(y - this.laneY(server)) < 9 || y < this.laneY(server) - layout.lane / 2 + 14;
     const mark = onBand ? closest(trial.lanes[server].marks, (i) => trial.marks.time[i], 4) : undefined;
     if (mark !== undefined) return { mark, server };
     const message = this.nearest(x, y);
-    if (message !== undefined) return { message, server };
+    if (message !== undefined) return { message, server, time };
     const alarm = closest([...trial.alarms.keys()], (i) => trial.alarms[i].time, 3);
-    return alarm === undefined ? { server, time } : { alarm, server };
+    return alarm === undefined ? { server, time } : { alarm, server, time };
   }
 
   nearest(x, y) {

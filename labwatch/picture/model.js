@@ -27,6 +27,8 @@ function prepare(trial) {
   trial.at = places(trial);
   prepareHistory(trial);
   prepareChecks(trial);
+  prepareFields(trial);
+  prepareLogs(trial);
   trial.modes = modes(trial);
   trial.lanes = Array.from({ length: trial.servers }, (_, server) => ({
     stretches: trial.stretches.filter((s) => s[0] === server),

@@ -38,6 +38,7 @@ function showHead(trial, jump) {
   if (trial.repeat) byId("facts").append(" · ", make("code", {}, trial.repeat));
   if (trial.left_out)
     byId("facts").append(make("br"), `The first ${trial.left_out} events are not shown, because the page would be too large.`);
+  byId("changes").append(...(trial.recorded_facts ?? []).map((fact) => make("li", {}, make("code", {}, fact))));
   const others = trial.alarms.filter((alarm) => alarm !== failure);
   const causes = trial.causes.filter((cause) => !others.some(({ text }) => cause.includes(text)));
   byId("causes").append(...causes.map((cause) => make("li", {}, cause)));
@@ -238,7 +239,8 @@ function threadsOf({ threads, stuck, idle }) {
 // The result of a message, or its request if there is no result.
 const saidBy = (trial, i) => trial.texts[trial.messages.answer[i]] || trial.texts[trial.messages.label[i]];
 
-function serverDetails(trial, server, time, show) {
+function serverDetails(trial, moment, show) {
+  const { server, time } = moment;
   const now = serverAt(trial, server, time);
   const { calls, handlers } = underWay(trial, server, time);
   const m = trial.messages;
@@ -281,6 +283,7 @@ function serverDetails(trial, server, time, show) {
         election ? `term ${election.term} at ${seconds(election.time)}: ${answers(election)}` : "none",
       ],
     ]),
+    ...fieldDetails(trial, moment, show),
     calls.length > 0 && make("h3", {}, `its Calls in progress: ${calls.length}`),
     calls.length > 0 && listed(calls, m.sent),
     handlers.length > 0 && make("h3", {}, `its running handlers: ${handlers.length}`),
@@ -334,6 +337,7 @@ const HELP = [
   ["n p", "its next, previous message"],
   ["e", "equal steps, or true time"],
   ["h", "heartbeats"],
+  ["l", "the logs of all servers"],
   ["/", "search; Enter for the next"],
   ["Esc", "close this; nothing marked"],
 ];

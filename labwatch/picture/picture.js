@@ -3,7 +3,9 @@
 class Picture {
   constructor(trial) {
     this.trial = trial;
-    this.chosen = {}; // message, mark, story, check, alarm, server, time, and the cursor's time; hover: a message
+    // message, mark, story, check, alarm, server, time, and the cursor's time; hover: a message; moment: the time of the
+    // fields and logs that are shown
+    this.chosen = { moment: trial.failed ?? trial.end };
     this.filter = { kinds: new Set(KINDS.filter((kind) => kind !== "heartbeat")), servers: new Set(), term: 0 };
     this.view = { left: 0, scale: 1, axis: trueTime(trial) };
     this.canvas = byId("picture");
@@ -50,7 +52,7 @@ class Picture {
   resize() {
     const width = Math.max(240, byId("drawing").clientWidth);
     const before = this.room;
-    const layout = layOut(this.trial, width, window.innerHeight - byId("drawing").offsetTop);
+    const layout = layOut(this.trial, width, window.innerHeight - byId("drawing").offsetTop - logsHeight(this.trial));
     this.width = width;
     this.room = width - layout.gutter; // px of the axis that are seen
     if (before) this.view.scale *= this.room / before;
@@ -223,7 +225,8 @@ class Picture {
   choose(what) {
     const { trial } = this;
     const server = what?.server ?? this.chosen.server;
-    this.chosen = { ...what, server, cursor: this.chosen.cursor };
+    this.chosen = { ...what, server, cursor: this.chosen.cursor, moment: this.chosen.moment };
+    const show = (found) => this.choose(found);
     const panel = byId("panel");
     if (!what) {
       panel.replaceChildren(make("p", { class: "quiet" }, "Nothing is marked. Click an arrow, a mark or a lane."));
@@ -241,7 +244,7 @@ class Picture {
       this.reveal(this.chosen.time);
     } else if (what.operation !== undefined) {
       this.chosen.time = trial.history.all[what.operation].called;
-      panel.replaceChildren(...operationDetails(trial, what.operation, (found) => this.choose(found)));
+      panel.replaceChildren(...operationDetails(trial, what.operation, show));
       this.reveal(this.chosen.time);
     } else if (what.check !== undefined) {
       const check = trial.checks[what.check];
@@ -255,15 +258,36 @@ class Picture {
       this.reveal(this.chosen.time);
     } else if (what.alarm !== undefined) {
       this.chosen.time = trial.alarms[what.alarm].time;
-      panel.replaceChildren(...alarmDetails(trial, what.alarm, (found) => this.choose(found)).filter(Boolean));
+      panel.replaceChildren(...alarmDetails(trial, what.alarm, show).filter(Boolean));
       this.reveal(this.chosen.time);
     } else {
-      panel.replaceChildren(
-        ...serverDetails(trial, what.server, what.time, (found) => this.choose(found)).filter(Boolean),
-      );
+      panel.replaceChildren(...serverDetails(trial, what, show).filter(Boolean));
       this.reveal(what.time);
     }
+    if (what) this.showState(what);
     this.redraw();
+  }
+
+  // Show the logs at the time of a selected item. If the item is on a lane, show the fields of that server below it.
+  showState(what) {
+    const { trial, chosen } = this;
+    const m = trial.messages;
+    const isHandled = what.message !== undefined && chosen.server === m.to[what.message] && m.ended[what.message] !== NEVER;
+    chosen.moment = what.time ?? (isHandled ? m.ended[what.message] : chosen.time);
+    const show = (found) => this.choose(found);
+    const server = what.server ?? (what.alarm === undefined ? chosen.server : undefined);
+    if (trial.fields && server !== undefined && (what.message ?? what.mark ?? what.alarm) !== undefined)
+      byId("panel").append(...fieldDetails(trial, { server, time: chosen.moment }, show));
+    const marked = byId("panel").querySelector(".marked");
+    if (marked) byId("panel").scrollTop += marked.getBoundingClientRect().top - byId("panel").getBoundingClientRect().top - 100;
+    fillLogs(trial, chosen.moment, show);
+  }
+
+  setLogs(on) {
+    byId("logs").hidden = !on;
+    byId("show-logs").setAttribute("aria-pressed", String(on));
+    fillLogs(this.trial, this.chosen.moment, (found) => this.choose(found));
+    this.resize();
   }
 
   // The next (1) or previous (-1) message that a server sends or is sent.
@@ -342,6 +366,8 @@ function connectTools(picture) {
   click("in", () => picture.zoom(1.6));
   click("out", () => picture.zoom(1 / 1.6));
   click("steps", () => picture.setSteps(!picture.view.axis.step));
+  click("show-logs", () => picture.setLogs(byId("logs").hidden));
+  byId("show-logs").hidden = !trial.fields?.log;
   byId("failure").hidden = !trial.alarms.length;
   const names = { vote: "votes", entries: "entries", heartbeat: "heartbeats", snapshot: "snapshots", other: "other" };
   for (const kind of KINDS) {
@@ -414,6 +440,7 @@ function connectKeys(picture) {
     n: () => picture.step(picture.chosen.server ?? 0, 1),
     p: () => picture.step(picture.chosen.server ?? 0, -1),
     h: () => picture.toggle(picture.filter.kinds, "heartbeat"),
+    l: () => picture.trial.fields?.log && picture.setLogs(byId("logs").hidden),
     "/": () => byId("search").focus(),
     "?": toggleHelp,
     Escape: () => (byId("keys").hidden ? picture.choose(null) : toggleHelp()),
@@ -529,7 +556,7 @@ async function start() {
   connectKeys(picture);
   connectPointer(picture);
   picture.toFirstAlarm();
-  picture.resize(); // the header and the panel have their heights now
+  picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
   picture.toFirstAlarm();
   picture.drawNow();
   picture.drawn = performance.now(); // ms since the page was asked for

@@ -19,7 +19,7 @@ while it is down. A message stands at the time when it was sent, followed by eac
 for votes, `ok` or `no` for entries, `lost`, or the delay of a late reply. Heartbeats without effect are counted, and so
 are commands that are applied one after another. Lines that the solution printed follow `>>`. Events of the test, the
 failure, broken rules of the paper and races span all columns. A check that takes time has a row where it begins, and
-one for each new reason to try again.
+one for each new reason to try again. A change of a field (`--watch`) has a row with its line.
 
 Fields of messages are recognised by their names in Figure 2, ignoring case and underscores. Messages of other methods
 are shown unchanged. labwatch.views.server_roles explains how roles are found. If the columns would have fewer than
@@ -33,7 +33,7 @@ from __future__ import annotations
 import re
 import textwrap
 import unicodedata
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -44,9 +44,11 @@ import labgob
 from labwatch import journal as j
 from labwatch.message_fields import Message, field_of, kind_of, may_be_prevote, unsent
 from labwatch.source.lines import Source
+from labwatch.state.recording import Change
 from labwatch.views.message_text import describe_log_end, describe_reply, describe_request
 from labwatch.views.server_roles import ServerRoles
 from labwatch.views.trial_index import Call, Evidence, TrialIndex
+from labwatch.views.watched_fields import describe_change
 
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.
@@ -95,17 +97,23 @@ class _Repeated:
 
 
 def columns(
-    journal: j.Journal, *, width: int, last: int | None = None, marks: Iterable[tuple[float, str]] = ()
+    journal: j.Journal,
+    *,
+    width: int,
+    last: int | None = None,
+    marks: Iterable[tuple[float, str]] = (),
+    changes: Iterable[Change] = (),
 ) -> list[str]:
     """Return lines of at most `width` characters (at least 60).
 
     last    the maximum number of lines. They end shortly after the first broken rule of the paper, because later
             failures may follow from it, or else shortly after the failure. None for all lines
     marks   more rows, each with its time in s: broken rules ("PAPER: ...") and races ("RACE: ...")
+    changes changes of fields in this trial, in the order of time
     """
     events = journal.events
     servers = max((e.server + 1 for e in events if isinstance(e, j.OfServer)), default=0)
-    rows = _RowBuilder(events, servers, TrialIndex(Evidence(journal, Source([]))).calls).rows
+    rows = _RowBuilder(events, servers, TrialIndex(Evidence(journal, Source([]))).calls, changes).rows
     rows = [row for row in rows if row.text]
     rows += [_Row(time, None, text) for time, text in marks]
     rows.sort(key=lambda row: row.time)
@@ -155,7 +163,9 @@ def _group_equal(rows: Iterable[_Row]) -> list[list[_Row]]:
 class _RowBuilder:
     """Converts events to rows."""
 
-    def __init__(self, events: Sequence[j.Event], servers: int, calls: Mapping[int, Call]) -> None:
+    def __init__(
+        self, events: Sequence[j.Event], servers: int, calls: Mapping[int, Call], changes: Iterable[Change]
+    ) -> None:
         self.rows: list[_Row] = []
         self._bars = [" "] * servers
         self._calls = calls
@@ -167,18 +177,21 @@ class _RowBuilder:
         self._lost: dict[tuple[int, int], str] = {}  # by sender and peer: the last message if it was lost
         self._applied: dict[int, tuple[int, int, float]] = {}  # of each server's row: first and last index, time
         self._checks: dict[int, tuple[str, _Row, str]] = {}  # by number: name, first row, and last reason to retry
+        waiting = deque(change for change in changes if events and change.origin.event >= events[0].number)
         for event in events:
             if isinstance(event, j.End):
                 break
             see = getattr(self, f"_see_{j.KINDS[type(event)]}", None)
             if see is not None:
                 see(event)
+            while waiting and waiting[0].origin.event <= event.number:
+                self._add_change(waiting.popleft())
 
-    def _add(self, e: j.Event, server: int | None, text: str, key: object = None) -> None:
+    def _add(self, e: j.Event | Change, server: int | None, text: str, key: object = None) -> None:
         self._repeated.pop(server, None)
         self._latest[server] = self._add_row(e, server, text, key)
 
-    def _add_row(self, e: j.Event, server: int | None, text: str, key: object = None) -> _Row:
+    def _add_row(self, e: j.Event | Change, server: int | None, text: str, key: object = None) -> _Row:
         roles = [self._describe_role(i) for i in range(len(self._bars))]
         self.rows.append(_Row(e.time, server, text, "".join(self._bars), roles, key))
         return self.rows[-1]
@@ -323,6 +336,14 @@ class _RowBuilder:
                 first.text = ""
             if e.step == "ended" and e.text:  # other results have a note, or are the failure
                 self._add(e, None, f"-- {name}: {_safe(e.text)}")
+
+    def _add_change(self, change: Change) -> None:
+        owner, line = change.owner, change.origin.line
+        text = _safe(describe_change(change) + (f" ({line})" if line else ""))
+        if owner.part == "clerk":
+            self._add(change, None, f"{owner}: {text}")
+        else:
+            self._add(change, owner.server, f"service: {text}" if owner.part == "service" else text)
 
     def _see_printed(self, e: j.Printed) -> None:
         self._add(e, e.server, f">> {_safe(e.text)}")

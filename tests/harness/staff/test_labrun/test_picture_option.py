@@ -9,6 +9,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labrun.record import from_line
+from staff.test_labwatch.test_picture import page_data
 from support.fork_server import run_module
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken/needs_all_votes.py"
@@ -55,6 +56,7 @@ def test_picture_of_first_test_is_opened_if_all_pass(lab: Lab, browser: Path) ->
     (opened,) = browser.read_text().splitlines()
     assert opened.endswith("/TestInitialElection2A-seed1.html")
     assert Path(opened.removeprefix("file://")).parent.glob("*ReElection*")
+    assert ["votedFor"] in page_data(Path(opened.removeprefix("file://")).read_text())["fields"]["paths"]
     assert result.ret == 0
 
 

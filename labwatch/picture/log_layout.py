@@ -1,0 +1,109 @@
+"""Find a Raft's log among its recorded fields, whatever they are called, and the indices of its entries.
+
+The log is the list or dict to which a leader adds an item with its term whenever Start accepts a command.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from labwatch.state.recording import Change
+from labwatch.state.values import ABSENT, Key, Object, Path, Value
+
+
+class Accepted(NamedTuple):
+    """A call of Start that has accepted a command."""
+
+    event: int  # its number in the journal
+    server: int
+    term: int
+    log_index: int
+
+
+class LogLayout(NamedTuple):
+    """The place of the log in a Raft."""
+
+    path: Path  # from the Raft to the list or dict
+    term: str | Key  # from an entry to its term
+    has_placeholder: bool  # whether the log begins with an item that stands for index 0 or for the snapshot
+    indices: list[tuple[Value, int]]  # entries as their leaders made them, with the indices that Start returned
+
+
+def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:
+    """Return None if no field holds entries. `first_event` is the number of the oldest event in the journal."""
+    starts: dict[tuple[int, int], list[Accepted]] = defaultdict(list)  # by server and term
+    for start in accepted:
+        starts[start.server, start.term].append(start)
+    seen: Counter[tuple[Path, str | Key]] = Counter()  # how often each candidate has gained items
+    added: dict[tuple[Path, str | Key], dict[tuple[int, int], list[Change]]] = defaultdict(lambda: defaultdict(list))
+    for change in changes:
+        if change.owner.part != "raft":
+            continue
+        for path, entry, is_single in _last_items(change):
+            for step, number in _numbers_in(entry):
+                seen[path, step] += 1
+                if is_single and (change.owner.server, number) in starts and change.origin.event >= first_event:
+                    added[path, step][change.owner.server, number].append(change)
+
+    def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, int]:
+        matches = sum(min(len(found), len(starts[key])) for key, found in added[candidate].items())
+        return matches, "term" in str(candidate[1]).lower(), seen[candidate]
+
+    best = max(seen, key=evidence, default=None)
+    if best is None or not any(evidence(best)[:2]):
+        return None
+    indices: list[tuple[Value, int]] = []
+    for key, found in added[best].items():
+        numbers = sorted(start.log_index for start in starts[key] if start.event > found[0].origin.event)
+        entries = (change.new if change.start is None else change.new[0] for change in found)
+        indices += zip(entries, numbers, strict=False)
+    return LogLayout(*best, not any(_leaves_empty(change, best[0]) for change in changes), indices)
+
+
+def _leaves_empty(change: Change, path: Path) -> bool:
+    """Whether the list at `path` is empty after a change of this list, or of an object around it."""
+    if change.owner.part != "raft" or change.path != path[: len(change.path)]:
+        return False
+    if change.start is not None:
+        return change.path == path and change.length == 0
+    value: Value = change.new
+    for step in path[len(change.path) :]:
+        value = dict(_named_parts(value)).get(step)
+    return value == ()
+
+
+def _last_items(change: Change) -> Iterator[tuple[Path, Value, bool]]:
+    """Yield each container that gains items, with the last of them, and whether the change only appends that one."""
+    last = change.path[-1]
+    if change.start is not None:
+        if change.new:
+            yield change.path, change.new[-1], len(change.new) == 1 and not change.old
+    elif isinstance(last, Key) and type(last.value) is int:
+        yield change.path[:-1], change.new, change.old is ABSENT
+    else:
+        yield from ((path, item, False) for path, item in _containers_in(change.path, change.new))
+
+
+def _containers_in(path: Path, value: Value) -> Iterator[tuple[Path, Value]]:
+    if isinstance(value, tuple) and value:
+        yield path, value[-1]
+    elif isinstance(value, dict) and value and type(key := next(reversed(value))) is int:
+        yield path, value[key]
+    else:
+        for step, part in _named_parts(value):
+            yield from _containers_in((*path, step), part)
+
+
+def _numbers_in(entry: Value) -> Iterator[tuple[str | Key, int]]:
+    """Yield the parts of an object, dict or tuple that could be a term."""
+    parts = ((Key(n), part) for n, part in enumerate(entry[:4])) if isinstance(entry, tuple) else _named_parts(entry)
+    return ((step, part) for step, part in parts if type(part) is int)
+
+
+def _named_parts(value: Value) -> Iterator[tuple[str | Key, Value]]:
+    if isinstance(value, Object):
+        yield from value.fields.items()
+    elif isinstance(value, dict):
+        yield from ((Key(key), part) for key, part in value.items() if isinstance(key, str))

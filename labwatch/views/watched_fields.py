@@ -1,0 +1,143 @@
+"""The changes of the fields that `--watch` names.
+
+    watch = Watch(recording, ["votedFor", "log.entries"])
+    watch.lines()      # "   2.401 s  server 2  votedFor: 0 -> -1  in sendEntries (myraft.py:194)", ...
+    watch.problems()   # names that match no field, with advice
+
+A name is a field of a Raft, a service or a clerk, or a dotted path into its objects. Indices and keys are left out:
+`peers.match` matches `peers[1].match` and `peers[2].match`. A key that is a string may be named like an attribute.
+"""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from labwatch.state.recording import Change, Recording
+from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
+
+MAX_SUGGESTIONS = 3
+
+Steps = tuple[str, ...]  # the parts of a dotted name
+
+
+class Watch:
+    """The changes in a recording that concern some fields, in the order of time."""
+
+    def __init__(self, recording: Recording, names: Sequence[str]) -> None:
+        self._recording = recording
+        self._unknown = dict.fromkeys(names)
+        self.changes: list[Change] = []
+        wanted = [(name, tuple(name.split("."))) for name in self._unknown]
+        for change in recording.changes:
+            found: dict[Path, Change] = {}  # two names may match the same change
+            for name, steps in wanted:
+                for part in _parts_named(change, steps) if steps[0] == change.field else ():
+                    self._unknown.pop(name, None)
+                    found.setdefault(part.path, part)
+            self.changes += found.values()
+
+    def lines(self) -> list[str]:
+        """Describe each change with its time, its owner and its line."""
+        lines, owners = [], set()
+        for change in self.changes:
+            start, line = f"{change.time:8.3f} s  {change.owner}", change.origin.line
+            if change.owner not in owners and change.owner.incarnation > 1:
+                lines.append(f"{start}  starts again")
+            owners.add(change.owner)
+            lines.append(f"{start}  {describe_change(change)}" + (f"  in {line.function} ({line})" if line else ""))
+        return lines
+
+    def problems(self) -> list[str]:
+        """Say which names match nothing and which fields exist, and whether the recording has ended early."""
+        error = self._recording.error
+        found = [f"the recording ended early because of an internal error; please report it: {error!r}"] * bool(error)
+        if not self._unknown:
+            return found
+        if not self._recording.changes:
+            return [*found, "no fields were recorded"]
+        known: dict[str, dict[str, None]] = {}  # dotted names, by the part that has them
+        for change in self._recording.changes:
+            steps = tuple(step for step in change.path if isinstance(step, str))
+            known.setdefault(change.owner.part, {}).update(dict.fromkeys(map(".".join, _names_in(steps, change.new))))
+        for name in self._unknown:
+            similar = _similar_names(name, [other for names in known.values() for other in names])
+            found.append(f"this trial has no field {name}" + f"; did you mean {' or '.join(similar)}?" * bool(similar))
+        for part, names in known.items():
+            fields = sorted(name for name in names if "." not in name)
+            found.append(f"the fields of the {'Raft' if part == 'raft' else part} are {', '.join(fields)}")
+        return found
+
+
+def describe_change(change: Change) -> str:
+    """Such as `votedFor: 0 -> -1`, or `votedFor = -1` for the first value of a field."""
+    if change.old is not ABSENT or isinstance(change.path[-1], Key):
+        return str(change)
+    return f"{path_text(change.path)} = {value_text(change.new)}"
+
+
+def _parts_named(change: Change, steps: Steps) -> Iterator[Change]:
+    """Yield a change that lies in the named field, or else the changes that it causes in that field."""
+    rest: Steps | None = steps
+    for step in change.path:
+        rest = _after(rest, step)
+    if rest is None:
+        return
+    if not rest:
+        yield change
+        return
+    for path, old, new in _differences(change.path, change.old, change.new, rest, change.start or 0):
+        yield replace(change, path=path, old=old, new=new, start=None)
+
+
+def _after(steps: Steps | None, step: str | Key) -> Steps | None:
+    """Return the steps of a name that remain after one step of a path, or None if the path leads elsewhere."""
+    if not steps:
+        return steps
+    if isinstance(step, Key):
+        return steps[1:] if step.value == steps[0] else steps
+    return steps[1:] if step == steps[0] else None
+
+
+def _differences(
+    path: Path, old: Value, new: Value, steps: Steps, start: int = 0
+) -> Iterator[tuple[Path, Value, Value]]:
+    """Yield the places inside two values to which `steps` lead, if the values differ there."""
+    if not steps:
+        if old != new:
+            yield path, old, new
+        return
+    before, after = _parts_of(old, start), _parts_of(new, start)
+    for step in before | after:
+        if (rest := _after(steps, step)) is not None:
+            yield from _differences((*path, step), before.get(step, ABSENT), after.get(step, ABSENT), rest)
+
+
+def _parts_of(value: Value, start: int = 0) -> dict[str | Key, Value]:
+    """Return the attributes or items of a value. The items of a list count from `start`."""
+    if isinstance(value, Object):
+        return dict(value.fields.items())
+    if isinstance(value, tuple):
+        return {Key(index): part for index, part in enumerate(value, start)}
+    return {Key(key): part for key, part in value.items()} if isinstance(value, dict) else {}
+
+
+def _names_in(steps: Steps, value: Value) -> Iterator[Steps]:
+    """Yield the name of a value, and those of the attributes inside it. One item stands for all of its container."""
+    yield steps
+    for step, part in _parts_of(value[:1] if isinstance(value, tuple) else value).items():
+        yield from _names_in(steps if isinstance(step, Key) else (*steps, step), part)
+        if isinstance(step, Key):
+            break
+
+
+def _similar_names(name: str, known: Sequence[str]) -> list[str]:
+    """Return the known names whose last part is spelt much like that of `name`, the shortest paths first."""
+
+    def spelling(dotted: str) -> str:
+        return dotted.rpartition(".")[2].replace("_", "").lower()
+
+    best = difflib.get_close_matches(spelling(name), set(map(spelling, known)), n=1, cutoff=0.7)
+    similar = (other for other in dict.fromkeys(known) if spelling(other) in best)
+    return sorted(similar, key=lambda other: other.count("."))[:MAX_SUGGESTIONS]
