@@ -43,6 +43,7 @@ from greenlet import getcurrent, greenlet
 from labsim.errors import Deadlock, Endless, SimulationError, Stuck, Unsupported
 from labsim.scheduler.greenlet_pool import pool_of_current_greenlet
 from labsim.scheduler.hang_detector import Patience
+from labsim.scheduler.self_deadlocks import find_self_deadlocks
 from labsim.scheduler.simulated_thread import SimThread, Waitable
 from labsim.scheduler.thread_dump import ThreadState, thread_states
 from labsim.scheduler.thread_exit import QUIET, Ended, Interrupt, ends_the_run, interrupt_repeatedly, post
@@ -547,6 +548,7 @@ class Scheduler:
     def _fail_with_threads(self, failure: SimulationError) -> NoReturn:
         """End the world, and add a report on its threads to the failure's message."""
         failure.args = (f"{failure}\n\n{self._report(thread_states(self.threads.values(), self.current))}",)
+        failure.self_deadlocks = tuple(find_self_deadlocks(self.threads.values(), self.current))
         self.fail(failure)
 
     def _check_limits(self, now: int) -> None:

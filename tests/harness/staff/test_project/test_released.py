@@ -18,7 +18,7 @@ import pytest
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.record import Record
-from labsim import World
+from labsim import SimulationError, World
 
 NAMES = {
     "labgob": """LabDecoder LabEncoder LabgobError LabgobWarning NewDecoder NewEncoder Register RegisterName decode
@@ -32,7 +32,7 @@ NAMES = {
     "raft.persister": """Persister Persister.Copy Persister.RaftStateSize Persister.ReadRaftState
         Persister.ReadSnapshot Persister.SaveRaftState Persister.SaveStateAndSnapshot Persister.SnapshotSize""",
     "raft.raft": "Make",
-    "raft.skeleton": "Make",
+    "raft.skeleton": "Make Raft.CondInstallSnapshot",
     "labsim": "Deadlock Endless SimulationError Spin Stuck Unsupported World World.import_module World.load World.run",
     "labsim.race": "Detector Race",
     "labsim.scheduler": "Wakeups",
@@ -81,6 +81,36 @@ launcher.use(start)
 """
     run = lab.run_quick("--isolate", "-k", "Other", source=prelude + QUICK_TEST)
     run.stdout.fnmatch_lines(["*started in the caller's way*"])
+
+
+SELF_DEADLOCK = """import threading
+class Server:
+    __slots__ = ("mu",)
+    def outer(self):
+        with self.mu:
+            self.inner()
+    def inner(self):
+        self.mu.acquire()
+def main(kind):
+    server = Server()
+    server.mu = threading.Lock() if kind == "Lock" else threading.Condition(threading.Lock())
+    threading.Thread(target=server.outer, name="twice").start()
+    threading.Event().wait(1)
+    threading.Thread(target=server.outer, name="victim").start()
+    threading.Event().wait()
+"""
+
+
+@pytest.mark.parametrize("kind", ["Lock", "Condition"])
+def test_error_of_a_world_names_threads_that_wait_for_their_own_lock(tmp_path: Path, kind: str) -> None:
+    file = tmp_path / "program.py"
+    file.write_text(SELF_DEADLOCK)
+    with World(1, fresh=[tmp_path]) as world, pytest.raises(SimulationError) as caught:
+        world.run(world.load("program", file).main, kind)
+    ((thread, lock, waits, holds),) = caught.value.self_deadlocks
+    assert (thread, lock.split()[0]) == ("twice", "mu")
+    assert (waits, holds) == ((str(file), 8, "Server.inner"), (str(file), 6, "Server.outer"))
+    assert SimulationError().self_deadlocks == ()
 
 
 def test_world_finds_submodules_in_other_folders(tmp_path: Path) -> None:
