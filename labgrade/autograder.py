@@ -90,7 +90,9 @@ def main(root: Path) -> int:
 
 
 def _graded(root: Path, began: float) -> dict[str, Any]:
-    container = json.loads((root / "source/course/container.json").read_text())
+    container, file = {"seconds": SECONDS, "memory": MEMORY}, root / "source/course/container.json"
+    if file.exists():  # the zips of earlier releases lack it
+        container |= json.loads(file.read_text())
     seconds = int(os.environ.get("AUTOGRADER_SECONDS", container["seconds"]))
     memory = int(os.environ.get("AUTOGRADER_MEMORY", container["memory"]))
     end = began + seconds - max(seconds * RESERVE, MIN_RESERVE)

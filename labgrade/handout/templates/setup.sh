@@ -19,16 +19,25 @@ find_python() {
     done
 }
 
+explain() {
+    local why="apt-get could not install one"
+    command -v apt-get >/dev/null || why="it has no apt-get to install one"
+    echo "setup.sh: this image has no final release of Python 3.11 or newer with the module venv, and $why." \
+        "Choose Ubuntu 22.04 or newer as the autograder's base image, or install Python at the top of setup.sh" >&2
+}
+
 python=$(find_python)
-if [ -z "$python" ]; then
+if [ -z "$python" ] && command -v apt-get >/dev/null; then
+    trap explain ERR
     apt-get update -qq
     apt-get install -y -qq software-properties-common
     add-apt-repository -y ppa:deadsnakes/ppa # final releases for Ubuntu
     apt-get install -y -qq python3.12 python3.12-venv
+    trap - ERR
     python=$(find_python)
 fi
 if [ -z "$python" ]; then
-    echo "setup.sh: no final release of Python 3.11 or newer: choose a newer base image" >&2
+    explain
     exit 1
 fi
 "$python" -m venv "$root/lab"

@@ -23,6 +23,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.running.block_runner import Runner
 from labgrade.students.lateness import is_late_on_gradescope
+from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
 from staff.test_grading.test_grade_command import SITTING
 from staff.test_grading.test_repeated_grading import GOOD
@@ -127,9 +128,34 @@ def test_setup_lets_apt_ask_nothing(tmp_path: Path) -> None:
     apt = tmp_path / "apt-get"
     apt.write_text('#!/bin/sh\necho "apt: $DEBIAN_FRONTEND"; exit 1\n')
     apt.chmod(0o755)
-    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/handout/templates/setup.sh")]
-    done = subprocess.run(command, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
+    done = run_setup(tmp_path)
     assert done.stdout == "apt: noninteractive\n"
+    assert "and apt-get could not install one. Choose Ubuntu" in done.stderr
+
+
+def test_setup_explains_an_image_without_python_and_apt(tmp_path: Path) -> None:
+    done = run_setup(tmp_path)
+    (line,) = done.stderr.splitlines()
+    assert "and it has no apt-get to install one. Choose Ubuntu" in line
+    assert done.returncode == 1
+
+
+def run_setup(programs: Path) -> subprocess.CompletedProcess[str]:
+    """Run setup.sh on an image that has only the programs in this folder."""
+    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/handout/templates/setup.sh")]
+    return subprocess.run(command, env={"PATH": str(programs)}, capture_output=True, text=True, check=False)
+
+
+def test_folder_of_an_earlier_zip_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It has no container.json."""
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(autograder, "collect", lambda grading: ["TestInitialElection2A"])
+    (tmp_path / "source/course").mkdir(parents=True)
+    (tmp_path / "source/course/policy.json").write_text('{"mode": "sim", "trials": 2, "confirm": 3}')
+    (tmp_path / "submission").mkdir()
+    (tmp_path / "submission/raft.py").write_text(GOOD)
+    assert autograder.main(tmp_path) == 0
+    assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 10
 
 
 def by_name(results: dict[str, Any]) -> dict[str, dict[str, Any]]:
