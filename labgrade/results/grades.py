@@ -4,7 +4,7 @@ labrun.scoring computes the points of a test from the numbers of passed trials. 
 has a `reason` and no points.
 
 `grades.json` stores the grades, so `Grade` and the classes of its fields are also the schema of this file. There, as in
-`grades.csv`, the numbers of a test's trials do not include the further ones (`as_stored`).
+`grades.csv`, the numbers of a test's trials have the form of earlier releases (`as_stored`).
 """
 
 from __future__ import annotations
@@ -121,15 +121,22 @@ def read_grades(out: Path) -> tuple[dict[str, Grade], Grading]:
     except (ValueError, KeyError, TypeError):
         raise GradingError(f"{file} is damaged: repeat the `grade` command to write it again") from None
     for t in (t for g in grades for t in g.tests):
-        # The third release had no mark, and wrote the numbers of all trials twice
+        # Before the fourth release the file had no mark, so only the numbers tell their form (`as_stored`)
         if whole.get("separate_trials") or (t.isolated_passed, t.isolated_trials) != (t.passed, t.trials):
             t.passed, t.trials = t.passed + t.isolated_passed, t.trials + t.isolated_trials
     return {g.name: g for g in grades}, grading
 
 
-def as_stored(g: Grade) -> Grade:
-    """The grade as `grades.json` and `grades.csv` have it: with the further trials apart from the others."""
-    tests = [replace(t, passed=t.passed - t.isolated_passed, trials=t.trials - t.isolated_trials) for t in g.tests]
+def as_stored(g: Grade, separate_trials: bool) -> Grade:
+    """The grade as `grades.json` and `grades.csv` have it, with two pairs of numbers for each test.
+
+    With `separate_trials`, the second pair counts the further trials, and the first pair the others. Otherwise there
+    are no further trials, and the second pair repeats the first, because scripts for the third release divide by it.
+    """
+    if separate_trials:
+        tests = [replace(t, passed=t.passed - t.isolated_passed, trials=t.trials - t.isolated_trials) for t in g.tests]
+    else:
+        tests = [replace(t, isolated_passed=t.passed, isolated_trials=t.trials) for t in g.tests]
     return replace(g, tests=tests)
 
 

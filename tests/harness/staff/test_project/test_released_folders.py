@@ -109,6 +109,20 @@ def test_trials_and_isolated_trials_stay_separate_numbers(course: SmallCourse) -
     assert "5 of 5 trials passed" in course.run("explain", "out", "ann")
 
 
+@pytest.mark.parametrize("course", ["b7ef8d7"], indirect=True)
+def test_isolated_trials_repeat_the_trials_without_confirm(course: SmallCourse) -> None:
+    """Scripts for this release divide the two isolated numbers."""
+    course.grade("--confirm", "0", "--trials", "2", files="subs/*")
+    rows = {
+        row["submission"]: row for row in csv.DictReader(Path("out/grades.csv").read_text("utf-8-sig").splitlines())
+    }
+    for name, passed in (("ann", 2), ("bob", 0)):
+        test = course.grades()[name]["tests"][0]
+        for field, number in (("passed", passed), ("trials", 2), ("isolated_passed", passed), ("isolated_trials", 2)):
+            assert test[field] == int(rows[name][f"{test['test']} {field.replace('_', ' ')}"]) == number
+    assert "2 of 2 trials passed" in course.run("explain", "out", "ann")
+
+
 def test_interrupted_course_runs_only_what_is_missing(course: SmallCourse) -> None:
     shutil.copytree("interrupted", "out")
     before = runs()
