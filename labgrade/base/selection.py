@@ -22,7 +22,7 @@ from labrun.record import NodeId
 def pytest_arguments(g: Grading) -> list[str]:
     """Return pytest's arguments for the lab's tests and the course's own, without settings of the current folder."""
     return [
-        *map(str, _files_of_lab(g)),
+        *map(str, files_of_lab(g)),
         *g.tests,
         *(f"--rootdir={TESTS}", f"--confcutdir={TESTS}", f"-c={os.devnull}", "-q"),
         *("-p", "no:cacheprovider", "-p", "no:hypothesispytest"),  # hypothesis's plugin imports all of hypothesis
@@ -30,7 +30,7 @@ def pytest_arguments(g: Grading) -> list[str]:
     ]
 
 
-def _files_of_lab(g: Grading) -> list[Path]:
+def files_of_lab(g: Grading) -> list[Path]:
     """Return the lab's test files, with lab 3 only if `parts` names 3A or 3B. So "not 2D" means 2A to 2C.
 
     A course's own test_3a.py or test_3b.py replaces the lab's lab 3.

@@ -9,7 +9,9 @@ from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading, parts_of
+from labgrade.base.selection import files_of_lab
 from labgrade.handout.contents import Handout
+from labrun import TESTS
 from labrun.parts import is_service_test
 from labrun.solution.service import needs_service
 
@@ -33,6 +35,9 @@ def make_classroom(folder: Path, grading: Grading, names: list[str]) -> list[str
         points = {name: grading.worth(name) for name in names}
         policy = asdict(replace(grading, trials=grading.all_trials, confirm=0, points=points, tests=[]))
         policy["limit"] = grading.limit
+        # Without paths, pytest would decide by its own rule whether `parts` includes lab 3.
+        files = [*(file.relative_to(TESTS).as_posix() for file in files_of_lab(grading)), *(file.name for file in own)]
+        policy["files"] = [f"tests/{file}" for file in dict.fromkeys(files) if (folder / "tests" / file).exists()]
         (github / "policy.json").write_text(json.dumps(policy, indent=1))
     except OSError as e:
         raise GradingError(f"cannot write the workflow: {e}") from None

@@ -49,7 +49,7 @@ def run(policy: dict[str, Any]) -> list[Record]:
         command += [f"--paper-rules={policy['paper']}", f"--trials={policy['trials']}"]
         command += [f"--seed={policy['seed']}", f"--report={report}"]
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
-        subprocess.run(command, stdout=sys.stderr)
+        subprocess.run([*command, *policy["files"]], stdout=sys.stderr)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 

@@ -14,7 +14,9 @@ from pathlib import Path
 import pytest
 
 from labgrade.__main__ import main
+from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
+from labgrade.handout.classroom import make_classroom
 from labgrade.platforms import canvas, moodle
 from labgrade.running import batch
 from staff.support import browser
@@ -305,6 +307,17 @@ def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatc
 
 
 # -- GitHub ----------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("parts", ["not 3B", "not 2A and not 2B"])
+def test_github_workflow_selects_the_tests_of_the_grader(tmp_path: Path, parts: str) -> None:
+    tree, tests = tmp_path / "tree", collect(Grading(parts=parts))
+    make_classroom(tree, Grading(parts=parts, trials=1), tests)
+    environment = {**os.environ, "PYTHONPATH": str(tree), "PYTEST_ADDOPTS": "--collect-only"}
+    script = [sys.executable, ".github/grade.py"]
+    collected = subprocess.run(script, cwd=tree, env=environment, capture_output=True, text=True).stderr
+    assert re.findall(r"::(Test\w+)", collected) == tests
 
 
 @pytest.mark.release
