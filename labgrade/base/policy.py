@@ -26,6 +26,7 @@ GradingError for an unknown key and for a value that is not allowed. `in_words` 
 from __future__ import annotations
 
 import difflib
+import io
 import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
@@ -35,6 +36,7 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta
 
+from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
 from labgrade.worker.run_folder import Stage
@@ -52,6 +54,7 @@ Positive = Annotated[int, Meta(ge=1)]
 Amount = Annotated[float, Meta(ge=0, le=1e9)]
 Share = Annotated[float, Meta(ge=0, le=1)]
 
+MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
 """s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct Raft needs.
@@ -165,13 +168,14 @@ def _converted(name: str, value: Any, source: str) -> Any:
 
 def _table(policy: Path) -> dict[str, Any]:
     try:
-        return dict(tomllib.loads(policy.read_text(encoding="utf-8-sig"))["tool"]["labgrade"])
+        data = read_course_file(policy, "a policy", MAX_MEGABYTES)
+        return dict(tomllib.loads(io.TextIOWrapper(io.BytesIO(data), "utf-8-sig").read())["tool"]["labgrade"])
     except OSError as e:
         raise GradingError(f"--policy {policy}: {e.strerror}") from None
     except UnicodeDecodeError as e:
         line = e.object[: e.start].count(b"\n") + 1
         raise GradingError(f"--policy {policy}, line {line}: the file is not in UTF-8: save it as UTF-8") from None
-    except tomllib.TOMLDecodeError as e:
+    except (tomllib.TOMLDecodeError, RecursionError) as e:
         raise GradingError(f"--policy {policy}: this is not valid TOML: {e}") from None
     except (KeyError, TypeError, ValueError):
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None

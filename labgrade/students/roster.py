@@ -10,10 +10,12 @@ import contextlib
 import csv
 import functools
 import io
+import itertools
 import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed
@@ -23,6 +25,7 @@ from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, fin
 from labgrade.students.roster_dates import END_OF_DAY, Dates
 from labrun.sanitize import shown
 
+MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
 SEPARATORS = ",;\t|"
 NAME = 200  # characters of a name that are kept
 SUMMARY = re.compile(
@@ -94,6 +97,9 @@ class Roster:
         self.newline = next((end for end in ("\r\n", "\n", "\r") if end in text), "\n")
         self.separator = max(SEPARATORS, key=lambda separator: _plausibility(_parse(text, separator)))
         self.rows = _parse(text, self.separator)
+        if len(self.rows) > MAX_ROWS or max(map(len, self.rows), default=0) > MAX_COLUMNS:
+            limit = f"{MAX_ROWS:,} rows" if len(self.rows) > MAX_ROWS else f"{MAX_COLUMNS:,} columns"
+            raise GradingError(f"{self.file} has more than {limit}, too many for a course: is it the right file?")
         self._check_quotes(text)
         self.header, self.columns, _ = find_header(self.rows)
         kinds = set(self.columns.values())
@@ -111,7 +117,7 @@ class Roster:
     @classmethod
     def read(cls, file: Path) -> Roster:
         try:
-            return cls(file.read_bytes(), file.name)
+            return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name)
         except OSError as e:
             raise GradingError(f"{file}: {e.strerror}") from None
 
@@ -205,8 +211,10 @@ def _without_decimals(id: str) -> str:
 
 
 def _parse(text: str, separator: str) -> list[list[str]]:
+    """Split a text into cells. A table beyond the limits is cut off after its first row or column too many."""
     csv.field_size_limit(max(len(text), csv.field_size_limit()))  # Moodle's "Online text" can have any length
-    return list(csv.reader(io.StringIO(text, newline=""), delimiter=separator))
+    rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator)
+    return [row[: MAX_COLUMNS + 1] for row in itertools.islice(rows, MAX_ROWS + 1)]
 
 
 def _plausibility(table: list[list[str]]) -> tuple[int, int, bool]:
