@@ -5,19 +5,23 @@ from __future__ import annotations
 import contextlib
 import posixpath
 import sys
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from labgrade.base.wording import listed, shown
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
+from labrun.lab_files import RAFT_FILE
 from labrun.solution.raft_in_folder import LAB, Folder, Source, TooMuchSource
 
 __all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
 
+OWN_COPY = "myraft.py"  # the name that the manual suggests to students who have no handout
+
 
 class Choice(NamedTuple):
     solution: str  # for --raft, in the folder of the copy
-    called: str  # for --raft, where the student has the submission: a path in the folder, or the name of a single file
+    called: str  # for --raft, in the student's own folder of the lab
     how: str  # the file, and why it was chosen
     outlines: tuple[str, ...] = ()  # to find similar submissions (labgrade.submissions.similar_submissions)
 
@@ -29,7 +33,9 @@ def choose_file(copy: Copy, name: str, own: str) -> Choice:
         raise Refused(f"{shown(own)} {source.problem}")
     if not source.mentions:
         raise Refused(f"{shown(own)} offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab")
-    return Choice(name, shown(own), shown(own), (_outline(source),))
+    # A student, the staff or a platform may have renamed the file for handing in
+    called = OWN_COPY if own.lower().startswith(OWN_COPY.removesuffix(".py")) else RAFT_FILE
+    return Choice(name, called, shown(own), (_outline(source),))
 
 
 def choose(copy: Copy, rivals: bool = False) -> Choice:
@@ -88,6 +94,20 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
         if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
             whose = "the lab" if module in LAB else "Python"
             copy.note(f"{module}.py beside {shown(name)} is not what `import {module}` finds: {whose} has one, too")
-    called = parent if file == "__init__.py" else name
-    solution = f"{copy.root.name}/{called}".rstrip("/")
-    return Choice(solution, called or ".", f"{shown(name)} in {copy.label}{how}", tuple(outlines))
+    path = parent if file == "__init__.py" else name
+    solution = f"{copy.root.name}/{path}".rstrip("/")
+    called = _path_in_lab(copy, path, folder.source(name)) or "."
+    return Choice(solution, called, f"{shown(name)} in {copy.label}{how}", tuple(outlines))
+
+
+def _path_in_lab(copy: Copy, path: str, source: Source) -> str:
+    """The path of a submission's Raft in the student's folder of the lab, given its path in the submission."""
+    for lab in PurePosixPath(path).parents:
+        if str(lab / "raft/api.py") in copy.files:  # the student has handed in the lab, or its whole folder `raft`
+            return str(PurePosixPath(path).relative_to(lab))
+    parent, file = posixpath.split(path)
+    if file != "raft.py":
+        return path
+    package = posixpath.basename(parent) or copy.root.name
+    imports_its_folder = any(module.partition(".")[0] == package for module in source.imports)
+    return f"{package}/{file}" if imports_its_folder else RAFT_FILE

@@ -43,7 +43,7 @@ class Submission:
 
     # Found in the copy
     solution: str = ""  # the argument of --raft in the copy's folder: a path such as "random.py", or a dotted module
-    called: str = ""  # the student's argument of --raft: a path in the folder or archive, or the name of a single file
+    called: str = ""  # the student's argument of --raft, in the student's folder of the lab
     how: str = ""  # the file that was chosen as the solution, and why
     digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several

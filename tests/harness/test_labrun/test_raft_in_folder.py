@@ -57,7 +57,7 @@ def test_grader_finds_the_same_raft(tmp_path: Path, files: dict[str, str], chose
     from labgrade.submissions.submission import look
 
     (submission,) = look([write(tmp_path / "sub", files)])
-    assert find(submission.called, tmp_path / "sub").file == tmp_path / "sub" / chosen
+    assert find(submission.solution, tmp_path).file == tmp_path / "sub" / chosen
 
 
 @needs_whole_lab

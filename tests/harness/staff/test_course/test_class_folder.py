@@ -66,7 +66,7 @@ def test_file_names_with_accents_survive_every_archive_type(tmp_path: Path, kind
                 whole.add(path / top, top)
             path = tmp_path / "ann.tar"
     (submission,) = look([path])
-    assert submission.called == "Übung 2/raft.py"
+    assert submission.solution == "ann/Übung 2/raft.py"
     assert run_make(submission, tmp_path / "copy") == 1
 
 

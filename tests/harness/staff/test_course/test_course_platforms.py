@@ -172,7 +172,7 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     hostile = next(name for name in everybody if "7008" in name)
     told = Page(out / hostile / "feedback.html").words
     assert "ValueError: <img src=x onerror=alert(1)></script><script>alert(2)</script>" in told
-    assert "Repeat with: pytest -m 2A -k TestMine2A --raft raft.py --isolate --sim --seed 1" in told
+    assert "Repeat with: pytest -m 2A -k TestMine2A --raft raft/raft.py --isolate --sim --seed 1" in told
     assert "Log of one trial" in told
     text = (out / hostile / "feedback.txt").read_text()
     assert "0 of 20 points" in text

@@ -190,7 +190,7 @@ def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescop
     test = by_name(results)["TestReElection2A"]
     assert (test["score"], test["status"], test["tags"]) == (0, "failed", ["lab"])
     assert "term 0 has 3 (>1) leaders" in test["output"]
-    assert "repeat with: pytest -m 2A -k TestReElection2A --raft raft.py " in test["output"]
+    assert "repeat with: pytest -m 2A -k TestReElection2A --raft raft/raft.py " in test["output"]
 
 
 @pytest.mark.release

@@ -97,7 +97,7 @@ def test_single_python_file_is_accepted_under_any_name(tmp_path: Path, name: str
     path = folder(tmp_path, {name: MAKE}) / name
     submission = examine(path)
     assert run_make(submission, tmp_path / "copy") == 1
-    assert submission.called == name
+    assert submission.called == "raft/raft.py"
     if name == "queue.py":
         assert submission.solution == "queue.py"
     assert sys.modules["random"].__name__ == "random"
@@ -160,8 +160,30 @@ def test_solution_in_a_folder_is_found_and_loaded(
     submission = examine(folder(tmp_path / "sub", files))
     assert (submission.solution, submission.how, submission.reason) == (solution, how, "")
     assert run_make(submission, tmp_path / "copy") == 1
-    with loaded(find(submission.called, tmp_path / "sub")) as module:
-        assert module.Make(None, 0, None, None) == 1
+
+
+@pytest.mark.parametrize(
+    ("files", "called"),
+    [
+        ({"raft.py": MAKE, "log.py": ""}, "raft/raft.py"),
+        ({"raft/raft.py": MAKE, "kvraft/server.py": ""}, "raft/raft.py"),
+        ({"Lab 2/raft.py": f"from raft.api import ApplyMsg\n{MAKE}"}, "raft/raft.py"),
+        ({"lab/raft/api.py": "", "lab/raft/raft.py": MAKE}, "raft/raft.py"),
+        ({"lab/raft/api.py": "", "lab/mine/raft.py": MAKE}, "mine/raft.py"),
+        ({"lab/raft/api.py": "", "lab/myraft.py": MAKE}, "myraft.py"),
+        ({"mine/raft.py": f"import mine.log\n{MAKE}", "mine/log.py": ""}, "mine/raft.py"),
+        ({"mine/__init__.py": MAKE, "mine/log.py": ""}, "mine"),
+        ({"node.py": MAKE, "log.py": ""}, "node.py"),
+    ],
+)
+def test_repeat_command_names_the_raft_in_the_students_lab(
+    tmp_path: Path, files: dict[str, str | bytes], called: str
+) -> None:
+    assert examine(folder(tmp_path / "sub", files)).called == called
+
+
+def test_single_file_keeps_the_name_that_the_manual_suggests(tmp_path: Path) -> None:
+    assert examine(folder(tmp_path, {"myraft-2.py": MAKE}) / "myraft-2.py").called == "myraft.py"
 
 
 SKELETON = (HOME / "raft/skeleton.py").read_bytes()

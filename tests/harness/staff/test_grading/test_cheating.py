@@ -237,7 +237,7 @@ def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert {name: score for name, score in scores.items() if score > 10} == {}
     output = json.loads((out / "shares_through_builtins/results.json").read_text())["tests"][0]["output"]
     assert output.startswith("0 of 1 trials passed, and all must\n\nterm 1 has 3 (>1) leaders")
-    assert "repeat with: pytest -m 2A -k TestInitialElection2A --raft shares_through_builtins.py --isolate" in output
+    assert "repeat with: pytest -m 2A -k TestInitialElection2A --raft raft/raft.py --isolate" in output
 
 
 @pytest.fixture

@@ -216,7 +216,8 @@ def assert_results_have_gradescope_format(out: Path) -> None:
     assert (bad["score"], bad["status"]) == (0, "failed")
     assert "expected one leader, got none" in bad["output"]
     assert (
-        "repeat with: pytest -m 2A -k TestInitialElection2A --raft floods.py --isolate --sim --seed 7" in bad["output"]
+        "repeat with: pytest -m 2A -k TestInitialElection2A --raft raft/raft.py --isolate --sim --seed 7"
+        in bad["output"]
     )
     (log,) = (out / "floods/logs").glob("TestInitialElection2A-*.log")
     assert "characters left out" in log.read_text()
