@@ -175,15 +175,17 @@ class Terminal:
 
     def _show_watched(self, report: pytest.TestReport) -> None:
         """Print the output of --watch, which a failure's report would have among its sections."""
-        from labrun.items.trial_report import wrap_sections  # not above, because it imports the whole lab
+        for title, text in self._formatted(report.lab_watched):
+            self._write(f"{f' {title} ':-^{terminal_width(self.config)}}\n{text}", report.nodeid)
 
-        if not self.config.pluginmanager.hasplugin("terminalreporter"):
-            return
-        sections, width = report.lab_watched, terminal_width(self.config)
+    def _formatted(self, sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
+        """Wrap and colour the sections of a report, as far as the output allows it."""
+        from labrun.items.trial_report import colour_columns, wrap_sections  # not above: it imports the whole lab
+
         if self._is_terminal:
-            sections = wrap_sections(sections, width)
-        for title, text in _coloured(sections) if self.config.get_terminal_writer().hasmarkup else sections:
-            self._write(f"{f' {title} ':-^{width}}\n{text}", report.nodeid)
+            sections = wrap_sections(sections, terminal_width(self.config))
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        return colour_columns(sections) if reporter and reporter.hasmarkup else sections
 
     def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
         """Make the record of a lab test whose process has ended or whose fixtures have failed."""
@@ -247,8 +249,7 @@ class Terminal:
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
             if s and self.records:
                 shown = changed_reports.enter_context(_one_report_of_each_kind(reporter, s, self._tally))
-                if self._is_terminal:
-                    self._adapt_to_terminal(shown, screen)
+                self._format_reports(reporter, shown, screen)
             yield
         if self.records and all(record.passed for record in self.records):
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
@@ -258,7 +259,7 @@ class Terminal:
             _show_failure(reporter, first.lab, screen)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
-            for title, text in _coloured(trial.sections) if reporter.hasmarkup else trial.sections:
+            for title, text in self._formatted(trial.sections):
                 reporter.write_sep("-", title)
                 reporter.write_line(text)
         for line in picture:
@@ -281,28 +282,32 @@ class Terminal:
         height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
         return fit_failure(report.lab, getattr(report, "lab_message", report.lab.message), width, height)
 
-    def _adapt_to_terminal(self, shown: list[pytest.TestReport], screen: LastScreen | None) -> None:
-        """Wrap the full reports. A single report omits the end that the last screen would repeat just below it."""
-        from labrun.items.trial_report import wrap_sections  # not above, because it imports the whole lab
+    def _format_reports(
+        self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport], screen: LastScreen | None
+    ) -> None:
+        """Wrap and colour the reports and warnings of lab tests that pytest is about to print.
 
-        repeated = []
-        if screen and len(shown) == 1 and get_settings(self.config).trials == 1:
+        In a terminal, a single report omits the end that the last screen would repeat just below it.
+        """
+        width, repeated = terminal_width(self.config), []
+        if self._is_terminal and screen and len(shown) == 1 and get_settings(self.config).trials == 1:
             repeated = [REPEAT_WITH, *[LIKELY_CAUSES] * screen.has_all_causes]
-        width = terminal_width(self.config)
         for report in shown:
             if hasattr(report, "lab"):
-                report.longrepr = wrap_traceback(report.longrepr, width)
-                report.sections = wrap_sections([s for s in report.sections if s[0] not in repeated], width)
+                report.sections = self._formatted([s for s in report.sections if s[0] not in repeated])
+                report.longrepr = wrap_traceback(report.longrepr, width) if self._is_terminal else report.longrepr
+        for warning in reporter.stats.get("warnings", []):
+            if self._is_terminal and NodeId.parse(warning.nodeid or ""):
+                warning.message = "\n".join(wrap(warning.message, width - 2))  # pytest indents it
 
     def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
         """Print the table of trials, the trials that have not run, and all failures."""
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
         missing = self._tally.describe_missing(s.seeds)
-        for line in trials_table(self.records):
-            reporter.write_line(self._wrapped(line) if line.startswith("warning: ") else line)
-        for line in [*missing, "", *repeat_lines(self.records)]:
-            reporter.write_line(self._wrapped(line))
+        rows = 1 + len({record.test for record in self.records})  # sentences follow them
+        for n, line in enumerate([*trials_table(self.records), *missing, "", *repeat_lines(self.records)]):
+            reporter.write_line(line if n < rows else self._wrapped(line))
 
     def _open_picture(self, pictures: list[str | None]) -> str:
         """Open the first picture that exists, and return a line with its path."""
@@ -336,19 +341,11 @@ def _one_report_of_each_kind(
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)
-        elif s.columns and reporter.hasmarkup:
-            report.sections = _coloured(report.sections)
     if s.trials > 1 and failed:
         reporter.stats["failed"] = shown  # after many trials, the others have no line in the short summary either
     yield shown
     if failed:
         reporter.stats["failed"] = failed
-
-
-def _coloured(sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
-    from labrun.items.trial_report import colour_columns  # not above, because it imports the whole lab
-
-    return colour_columns(sections)
 
 
 def _first_of_each_kind(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
