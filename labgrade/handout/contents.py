@@ -35,9 +35,9 @@ from labrun.parts import ALL_PARTS, PARTS, file_of_part, is_service_test
 from labrun.version import digests_of_tests, lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"
-PAGES = ("students.md", "virtual-time.md", "races.md", "hunting.md")
+PAGES = ("assignment.md", "students.md", "virtual-time.md", "races.md", "hunting.md")
 HAND_IN_SERVICE = " For lab 3, hand in the folders `raft` and `kvraft`."
-SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: what you write in `kvraft/`, common mistakes |\n"
+SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: the task of each part, its tests, limits and traps |\n"
 EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
 GRADERS_DEPENDENCIES = ("jinja2",)  # a handout does not need them
 GRADED = "## How you are graded"
@@ -124,7 +124,7 @@ class Handout:
         lab_3 = is_service_test(self.part)
         pages = [*PAGES, *(["kvraft.md"] if lab_3 else [])]
         for name in pages:
-            page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages)
+            page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages, parts)
             (to / "docs" / name).write_text(page, encoding="utf-8")
         rows = "\n".join(f"| {part} | {ALL_PARTS[part]} | `pytest -m {part}` |" for part in parts)
         rules = Rules(in_words(self.grading, self.names), self.names) if self.grading else earlier or Rules()

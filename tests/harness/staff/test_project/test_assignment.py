@@ -1,0 +1,114 @@
+"""Tests that the assignment (docs/assignment.md and docs/kvraft.md) is in step with the lab's tests."""
+
+from __future__ import annotations
+
+import re
+import runpy
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NoReturn
+
+import pytest
+
+import labrpc
+from conftest import REPOSITORY
+from kvraft import config as service_config
+from kvraft import workload
+from labgrade.__main__ import main
+from labrun import TESTS
+from labrun.parts import ALL_PARTS, SERVICE_PARTS, file_of_part
+from raft import config
+
+PAGES = ("assignment.md", "kvraft.md")
+
+
+def read_assignment(folder: Path = REPOSITORY) -> str:
+    return "\n".join(page.read_text() for name in PAGES if (page := folder / "docs" / name).exists())
+
+
+def section_of(part: str) -> str:
+    return read_assignment().partition(f"\n## Part {part}: ")[2].partition("\n## ")[0]
+
+
+def rows_of(part: str) -> list[tuple[str, str, str]]:
+    """Return the name, the number of servers and the description of each test in a part's table."""
+    return re.findall(r"^\| `(Test\w+)` \| (\d+) \| (.+) \|$", section_of(part), re.MULTILINE)
+
+
+def load_tests_of(part: str) -> dict[str, Any]:
+    return runpy.run_path(str(TESTS / file_of_part(part)))
+
+
+def lab_tests_of(part: str) -> dict[str, Callable[..., None]]:
+    return {name: test for name, test in load_tests_of(part).items() if name.startswith("Test")}
+
+
+class ClusterRequested(Exception):
+    """Ends a lab test at its call of make_config."""
+
+
+def count_servers(test: Callable[..., None]) -> int:
+    def make_config(servers: int, **options: object) -> NoReturn:
+        raise ClusterRequested(servers)
+
+    with pytest.raises(ClusterRequested) as requested:
+        test(make_config)
+    return requested.value.args[0]
+
+
+@pytest.mark.parametrize("part", ALL_PARTS)
+def test_part_describes_each_of_its_tests_in_order(part: str) -> None:
+    described = [(name, int(servers)) for name, servers, _ in rows_of(part)]
+    assert described == [(name, count_servers(test)) for name, test in lab_tests_of(part).items()]
+    assert re.findall(r"^\*\*(\w+)\*\*", section_of(part), re.MULTILINE) == ["Build", "Read", "Limits", "Traps"]
+
+
+def test_assignment_names_no_other_test() -> None:
+    named = set(re.findall(r"\bTest[A-Z]\w+", read_assignment()))
+    assert named == {name for part in ALL_PARTS for name in lab_tests_of(part)}
+
+
+@pytest.mark.parametrize("part", SERVICE_PARTS)
+def test_workloads_have_the_described_clients_and_faults(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    words = {"unreliable": "unreliable network", "partitions": "partitions", "crash": "restarts"}
+    descriptions = {name: description for name, _, description in rows_of(part)}
+    monkeypatch.setattr(workload, "GenericTest", lambda *arguments, **options: calls.append(options))
+    generic = {name: test for name, test in lab_tests_of(part).items() if "GenericTest" in test.__code__.co_names}
+    assert generic
+    for name, test in generic.items():
+        calls: list[dict[str, Any]] = []
+        test(None)
+        (options,) = calls
+        assert re.search(rf"\b{options['clients']} client", descriptions[name]), name
+        assert {fault for fault, word in words.items() if word in descriptions[name]} == words.keys() & options, name
+
+
+def test_limits_match_the_code() -> None:
+    text = " ".join(read_assignment().split())
+    interval = config.SnapShotInterval
+    for statement in (
+        f"takes more than {config.TIME_LIMIT:g} s",
+        f"if one of them takes {config.KILL_PATIENCE:g} s",
+        f"after up to {labrpc.LONG_DELAY_MS / 1000:g} s",
+        f"delayed by up to {labrpc.SHORT_DELAY_MS - 1} ms",
+        f"index {interval - 1}, {2 * interval - 1}, {3 * interval - 1} and so on",
+        f"smaller than {load_tests_of('2D')['MAX_LOG_SIZE']:,} bytes",
+        f"rounds of at least {workload.PHASE:g} s",
+        f"must return within {service_config.PATIENCE:g} s",
+        f"`maxraftstate` is {load_tests_of('3B')['MAXRAFTSTATE']:,} bytes",
+    ):
+        assert statement in text
+
+
+def test_handout_describes_only_its_parts_also_after_an_update(tmp_path: Path) -> None:
+    def check(*arguments: str, last: str) -> None:
+        assert main(["handout", str(tmp_path), "--without-harness-tests", *arguments]) == 0
+        parts = [part for part in ALL_PARTS if part <= last]
+        text = read_assignment(tmp_path)
+        assert re.findall(r"^## Part (\w+):", text, re.MULTILINE) == parts
+        assert set(re.findall(r"\bTest[A-Z]\w+", text)) == {name for part in parts for name in lab_tests_of(part)}
+
+    check("--part", "2B", last="2B")
+    check("--update", last="2B")
+    check("--update", "--part", "3A", last="3A")
+    assert "\n## Common mistakes\n" in read_assignment(tmp_path)  # it follows the section of part 3B
