@@ -4,6 +4,8 @@
     python -m tests.harness.staff.tools.mutation --service kvraft
     python -m tests.harness.staff.tools.mutation --raft tests/harness/staff/solutions/styles/pool.py --sample 40
     python -m tests.harness.staff.tools.mutation --only 'RequestVote .*early' --show
+    python -m tests.harness.staff.tools.mutation --vary slow-elections --sample 40
+    python -m tests.harness.staff.tools.mutation --vary names --write varied    # only write the varied Raft
 
 The command continues where it was interrupted. It ends with status 1 if a change passes that is not listed in
 `judged/`, or if a listed change no longer exists or no longer passes.
@@ -17,19 +19,21 @@ import difflib
 import re
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from labrun import HOME
-from labrun.command_line.options import Amount
 from labrun.solution.locate import SHIPPED, SolutionError
 
 from . import explanations, report
+from .arguments import amount_or_zero, regex
 from .judgements import read_judgements
 from .measurement import Measurement
-from .results import Result, Results
+from .results import FOLDER, Result, Results
 from .steps import UnchangedFails
 from .subject import Subject
+from .variation_check import CannotVary, check_variation
+from .variations import VARIATIONS
 
 
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
@@ -38,24 +42,29 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     solution.add_argument("--raft", default=str(SHIPPED), help="the Raft to change (default: the reference Raft)")
     solution.add_argument("--service", help="the key/value service to change")
     add = parser.add_argument
+    add("--vary", choices=VARIATIONS, help="also give the Raft other names or times, without changing its logic")
     add("--sample", type=int, metavar="N", help="only N changes, always the same ones")
-    add("--only", type=re.compile, default="", metavar="REGEX", help="only the changes with such a name")
-    add("--tests", type=re.compile, default="", metavar="REGEX", help="only the lab tests with such a name")
+    add("--only", type=regex, default="", metavar="REGEX", help="only the changes with such a name")
+    add("--tests", type=regex, default="", metavar="REGEX", help="only the lab tests with such a name")
     add("--seeds", type=int, nargs="+", default=[1, 2, 3], help="a majority of them must catch a change (1 2 3)")
-    add("--hunt", type=amount, default="60", help="processor seconds, scenarios as in 100x, or 0 (default: 60)")
-    add("--harmless-hunt", type=amount, default="100x", metavar="HUNT", help="the same for harmless changes (100x)")
+    add("--hunt", type=amount_or_zero, default="60", help="processor seconds, scenarios as in 100x, or 0 (default: 60)")
+    add(
+        "--harmless-hunt",
+        type=amount_or_zero,
+        default="100x",
+        metavar="HUNT",
+        help="the same for harmless changes (100x)",
+    )
     add("--again", choices=["tests", "hunt"], help="measure this stage again where no lab test has caught the change")
-    add("--results", type=Path, default=HOME / ".pytest_cache/mutation", metavar="FOLDER", help="keeps the results")
+    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="keeps the results")
     add("--report", action="store_true", help="measure nothing, and report the stored results")
     add("--causes", action="store_true", help="also report where the likely causes point")
     add("--show", action="store_true", help="measure nothing, and print each change as a diff")
-    return parser.parse_args(argv)
-
-
-def amount(text: str) -> Amount | None:
-    if (parsed := Amount.parse(text)) or text == "0":
-        return parsed
-    raise ValueError(text)
+    add("--write", type=Path, metavar="FOLDER", help="measure nothing, and write the solution; with --only, changed")
+    options = parser.parse_args(argv)
+    if options.vary and (options.service or options.causes):
+        parser.error("--vary cannot be combined with --service or --causes")
+    return options
 
 
 def choose(subject: Subject, options: argparse.Namespace) -> list[str]:
@@ -71,9 +80,25 @@ def show(subject: Subject, name: str) -> None:
     print(name, *list(diff)[3:], "", sep="\n")
 
 
+def write(subject: Subject, only: re.Pattern[str], folder: Path) -> None:
+    """Write the solution into a folder and print its place. A pattern `only` selects the one change to make."""
+    names = list(filter(only.search, subject.mutants)) if only.pattern else []
+    if only.pattern and len(names) != 1:
+        sys.exit("\n    ".join([f"--write needs one change, but --only matches {len(names)}", *names]))
+    if folder.resolve() == subject.solution.root.resolve():
+        sys.exit(f"--write {folder} would overwrite the solution; name another folder")
+    mutants = [subject.mutants[name] for name in names]
+    print(subject.write({mutant.file: mutant.change.source for mutant in mutants}, folder))
+
+
 def main(argv: Sequence[str] | None = None) -> int:
     options = parse_arguments(argv)
     subject = Subject.find(options.service or options.raft, is_service=bool(options.service))
+    subject = replace(subject, variation=VARIATIONS.get(options.vary))
+    check_variation(subject)
+    if options.write:
+        write(subject, options.only, options.write)
+        return 0
     names = choose(subject, options)
     if options.show:
         for name in names:
@@ -83,7 +108,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     def is_outdated(result: Result) -> bool:
         return result.name in names and result.stage == options.again and result.finding.step not in ("crash", "lab")
 
-    results = Results(options.results / f"{subject.name}.jsonl", subject.mutants)
+    results = Results(options.results / f"{subject.label}.jsonl", subject.mutants)
     if options.again:
         results.forget(is_outdated)
     tests = list(filter(options.tests.search, subject.tests))
@@ -101,5 +126,5 @@ def main(argv: Sequence[str] | None = None) -> int:
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except (SolutionError, UnchangedFails) as e:
+    except (SolutionError, CannotVary, UnchangedFails) as e:
         sys.exit(str(e))

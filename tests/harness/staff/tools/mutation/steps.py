@@ -104,20 +104,22 @@ def warm_up(subject: Subject) -> None:
     gc.freeze()
 
 
-def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int) -> Finding:
+def run_tests(
+    subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int, *, explain: bool = True
+) -> Finding:
     """Run the lab's tests on a mutant until one fails, or until their time is over. Return the best finding.
 
     A trial that never reaches the change is left out, because it would repeat the trial of the unchanged solution.
+    Without `explain`, a warning ends the tests as well, and the finding has no causes.
     """
-
     tests = [baseline.test for baseline in _reaching(mutant, baselines)]
 
     def run(copy: Copy) -> Iterator[Finding]:
         signal.setitimer(signal.ITIMER_PROF, sum(baseline.cpu for baseline in baselines) + MAX_EXTRA_TIME)
         for test in tests:
-            finding = _run_test(copy, test, seed)
+            finding = _run_test(copy, test, seed, explain=explain)
             yield replace(finding, cpu=time.process_time())
-            if finding.step in ("crash", "lab"):
+            if finding.step in ("crash", "lab") or (finding.step != "none" and not explain):
                 return
 
     with subject.copy({mutant.file: mutant.change.source}) as copy:
@@ -128,11 +130,19 @@ def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], s
     return best
 
 
-def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
+def run_hunt(
+    subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount, *, explain: bool = True
+) -> Finding:
     """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
     reached = {baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]}
     parts = [part for part in subject.parts if part in reached]
     with subject.copy({mutant.file: mutant.change.source}) as copy:
+        return in_fork(_hunt(copy, parts, seed, amount, explain=explain))[0]
+
+
+def hunt_unchanged(subject: Subject, parts: list[str], seed: int, amount: Amount) -> Finding:
+    """Hunt in a solution without a change. The parts share the `amount`."""
+    with subject.copy({}) as copy:
         return in_fork(_hunt(copy, parts, seed, amount))[0]
 
 
@@ -140,7 +150,7 @@ def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baselin
     return (baseline for baseline in baselines if (mutant.file, mutant.change.line) in baseline.lines)
 
 
-def _run_test(copy: Copy, test: str, seed: int) -> Finding:
+def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Finding:
     lines: list[str] = []
     service = copy.service_for(test)
     trial = VirtualTrial(copy.raft, test_file(test), test, seed, lines.append, paper=True, service=service)
@@ -151,12 +161,14 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
         except Exception as e:
             cause = cause_of(e)
             step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
+            if not explain:
+                return Finding(step, test, message_of(e), is_failure=True)
             if cause not in COSTLY:
                 trial.record_journal(LabTest(), e)
             return Finding(step, test, message_of(e), _causes(trial, caught, e), is_failure=True)
     warned = [
         *trial.rules.warnings,
-        *trial.rules.monitor.hints,
+        *(hint for hint in trial.rules.monitor.hints if not hint.startswith(copy.true_hints)),
         *([trial.findings.busy_loop.message] if trial.findings.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
@@ -164,33 +176,39 @@ def _run_test(copy: Copy, test: str, seed: int) -> Finding:
     return Finding("warning", test, warned[0]) if warned else Finding("none")
 
 
-def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount) -> Iterator[Finding]:
-    """Hunt without shrinking, and yield the result. The part with the least processor time runs the next scenario."""
+def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: bool = False) -> Iterator[Finding]:
+    """Hunt without shrinking until the first failure or warning, and yield the result.
+
+    The parts get equal shares of the seconds or of the scenarios. With scenarios, the result is repeatable.
+    """
     hunts = {part: Hunt(Target(copy.raft, part, service=copy.service_for(part)), seed, amount) for part in parts}
     cpu = dict.fromkeys(parts, 0.0)
     finding, scenarios = Finding("none"), 0
     while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
-        part = min(parts, key=cpu.__getitem__)
+        part = parts[scenarios % len(parts)] if amount.scenarios else min(parts, key=cpu.__getitem__)
         hunt, began = hunts[part], time.process_time()
         with no_output():
             hunt.try_next()
         cpu[part] += time.process_time() - began
         scenarios += 1
         if found := hunt.found or hunt.warned:
-            finding = _describe(hunt.target, found.outcome)
+            outcome = found.outcome
+            message = outcome.message or next(iter(outcome.warnings.values()))
+            causes = _causes_in_scenario(hunt.target, outcome) if explain else ()
+            finding = Finding("hunt", hunt.target.test, message, causes, is_failure=hunt.found is not None)
             break
     yield replace(finding, scenarios=scenarios, cpu=sum(cpu.values()))
 
 
-def _describe(target: Target, outcome: Outcome) -> Finding:
-    """Return the finding for a scenario with a failure or a warning."""
+def _causes_in_scenario(target: Target, outcome: Outcome) -> tuple[str, ...]:
+    """Run a scenario again with a journal, and return the likely causes if it fails."""
     trial = target.trial(outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True)
     try:
         with no_output():
             trial.run()
     except Exception as e:
-        return Finding("hunt", target.test, outcome.message, _causes(trial, [], e), is_failure=True)
-    return Finding("hunt", target.test, outcome.message or next(iter(outcome.warnings.values())))
+        return _causes(trial, [], e)
+    return ()
 
 
 def _causes(trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> tuple[str, ...]:

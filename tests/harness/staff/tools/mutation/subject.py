@@ -16,6 +16,7 @@ from labrun.solution.locate import SHIPPED, Solution, find
 from labrun.solution.service import files_of_service, find_service
 
 from .changes import Change, find_changes
+from .variations import Variation
 
 SERVICE_TESTS_FOR_RAFTS = ("TestSpeed3A", "TestSnapshotSize3B")
 """Tests of lab 3 that demand more of a Raft than lab 2: it must send at once, and trim its log after single entries."""
@@ -35,6 +36,7 @@ class Subject:
 
     solution: Solution
     is_service: bool
+    variation: Variation | None = None  # of a Raft. It is applied after a change, so the changes keep their names
 
     @classmethod
     def find(cls, what: str, *, is_service: bool) -> Subject:
@@ -43,9 +45,14 @@ class Subject:
 
     @property
     def name(self) -> str:
-        """The name for its results and judgements: "raft", "kvraft", "ticker"."""
+        """The name for its judgements: "raft", "kvraft", "ticker"."""
         file = self.solution.file
         return file.parent.name if file.stem in ("__init__", "server") else file.stem
+
+    @property
+    def label(self) -> str:
+        """The name with the variation, for its results: "raft", "raft-names"."""
+        return f"{self.name}-{self.variation.name}" if self.variation else self.name
 
     @property
     def parts(self) -> list[str]:
@@ -73,19 +80,24 @@ class Subject:
             for change in find_changes(source)
         }
 
+    def write(self, changed: Mapping[Path, str], folder: Path) -> Path:
+        """Write the varied solution into a folder, with other contents in the `changed` files. Return its place."""
+        root, sources = self.solution.root, {**self.sources, **changed}
+        for file, source in (self.variation.apply(sources) if self.variation else sources).items():
+            path = folder / file.relative_to(root)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(source)
+        return folder / self.solution.place.relative_to(root)
+
     @contextlib.contextmanager
     def copy(self, changed: Mapping[Path, str]) -> Iterator[Copy]:
         """Write the solution into a temporary folder, with other contents in the `changed` files."""
-        root = self.solution.root
         with tempfile.TemporaryDirectory(prefix="mutant-") as temporary:
-            folder = Path(temporary, "changed")
-            for file, source in {**self.sources, **changed}.items():
-                path = folder / file.relative_to(root)
-                path.parent.mkdir(parents=True, exist_ok=True)
-                path.write_text(source)
-            place = str(folder / self.solution.place.relative_to(root))
+            place = str(self.write(changed, Path(temporary, "changed")))
             raft, service = (str(SHIPPED), place) if self.is_service else (place, "kvraft")
-            yield Copy(find(raft, HOME), find_service(service, HOME))
+            yield Copy(
+                find(raft, HOME), find_service(service, HOME), self.variation.true_hints if self.variation else ()
+            )
 
 
 @dataclass(frozen=True)
@@ -94,6 +106,7 @@ class Copy:
 
     raft: Solution
     service: Solution
+    true_hints: tuple[str, ...]  # the beginnings of hints that are due to the variation, and not to a change
 
     def service_for(self, test: str) -> Solution | None:
         """Return the service if a test, or a part, needs one."""
