@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -27,6 +26,12 @@ REMEDIES = {  # by a part of the error message
         "Ubuntu's AppArmor forbids it, and Landlock cannot take its place. To allow it until the next start of the "
         f"machine: sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict && {_ALLOW_NAMESPACES}"
     ),
+    # With the setuid bit, bubblewrap gives no capabilities to the programs that it starts.
+    "in setuid mode": (
+        "With the setuid bit, bwrap needs user namespaces and Landlock (Linux 5.13). Without Landlock, allow user "
+        "namespaces to all users, and remove the bit: sudo chmod u-s $(command -v bwrap). Or grade as root"
+    ),
+    "Unknown option": "Install bubblewrap 0.4 or newer",
 }
 
 
@@ -35,16 +40,11 @@ def remedy_for(error: str) -> str:
     return next((remedy for message, remedy in REMEDIES.items() if message in error), "")
 
 
-def can_limit_sizes() -> bool:
-    """Return whether bubblewrap can limit the size of a tmpfs, as it can since version 0.7."""
-    return "--size" in subprocess.run(["bwrap", "--help"], capture_output=True, text=True, check=False).stdout
-
-
 def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
-    """Return the options that build the file system of a process. `sized`: the result of `can_limit_sizes`."""
+    """Return the options that build the file system of a process. With `sized`, its folders have a limited size."""
 
     def tmpfs(path: str, size: int) -> list[str]:
-        return ["--perms", "1777", *(["--size", str(size)] if sized else []), "--tmpfs", path]
+        return [*(["--size", str(size)] if sized else []), "--tmpfs", path]
 
     options = tmpfs("/tmp", job.limits.file_size)
     for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (job.copy, job.writable))])):

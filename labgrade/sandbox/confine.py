@@ -159,6 +159,7 @@ def confine(
     copy: tuple[str, str] | None = None,
     folders: dict[str, int] | None = None,
     kept: Sequence[str] = (),
+    opened: Sequence[str] = (),
     parent: int = 0,
     files: tuple[list[str], list[str], list[str]] | None = None,
     calls: bool = False,
@@ -168,9 +169,10 @@ def confine(
 
     `limits` are named as in `resource`. `user` is the (uid, gid) to become. `copy` names a folder and the place for a
     writable copy of it, which becomes the current folder. `folders` are replaced by empty ones of the given sizes,
-    which no other process sees; `kept` are paths that stay there. With `parent`, the process dies with that process.
-    `files` are the paths that can be read, only listed, and written. With `calls`, the system calls in DENIED fail.
-    Python refuses to open the files and folders `hidden`, if no sandbox hides them.
+    which no other process sees; `kept` are paths that stay there. The folders `opened` become writable for the new
+    user. With `parent`, the process dies with that process. `files` are the paths that can be read, only listed, and
+    written. With `calls`, the system calls in DENIED fail. Python refuses to open the files and folders `hidden`, if no
+    sandbox hides them.
     """
     import resource
 
@@ -191,6 +193,8 @@ def confine(
         call("mount", b"none", b"/", None, MS_REC | MS_PRIVATE, None)
         for folder, size in folders.items():
             _empty_folder(call, folder, size, [path for path in kept if path.startswith(f"{folder}/")])
+    for folder in opened:
+        os.chmod(folder, 0o1777)
     if user:
         if sys.platform != "linux":
             raise OSError("only Linux lets a process become another user for good")

@@ -140,6 +140,8 @@ class Sandbox:
         rights: Rights = {}
         if process.user and not self.user_namespace:
             rights["user"] = process.user.id, process.user.id
+            if not job.forks:  # bubblewrap has mounted them for root, and before 0.5 it cannot set their mode
+                rights["opened"] = ["/tmp", *([str(job.copy)] if job.copy else [])]
         if job.copy:
             rights["copy"] = bubblewrap.ORIGINAL, str(job.copy)
         if job.forks and self.landlock:
@@ -239,13 +241,16 @@ def _find_bwrap(base: Sandbox) -> Sandbox:
         raise SandboxError("it needs Linux")
     if not shutil.which("bwrap"):
         raise SandboxError("it is not installed: install the package bubblewrap")
-    as_root = replace(base, kind="bwrap", sized=bubblewrap.can_limit_sizes())
+    as_root = replace(base, kind="bwrap", sized=True)
     as_user = replace(as_root, user_namespace=True)
     # In a container, root may lack the rights to use namespaces without a user namespace.
     usual = [as_root, as_user] if as_root.own_user else [as_user]
     reasons = []
     for sandbox in (*usual, replace(as_user, landlock=True)):
         reason = sandbox.probe()
+        if "--size" in reason:  # bubblewrap before 0.7 lacks the option, and one with the setuid bit refuses it
+            sandbox.sized = False
+            reason = sandbox.probe()
         if not reason:
             return sandbox
         reasons.append(reason)

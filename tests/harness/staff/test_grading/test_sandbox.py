@@ -726,19 +726,40 @@ def test_requested_sandbox_that_does_not_work_raises(monkeypatch: pytest.MonkeyP
         choose("bwrap", readable=[])
 
 
-def test_old_bubblewrap_without_size_option_works(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def refusing(**errors: str) -> str:
+    """A script for `imitate_bubblewrap` that answers some options with an error."""
+    cases = (
+        f'*" --{name.replace("_", "-")} "*) echo "bwrap: {error}" >&2; exit 1 ;;' for name, error in errors.items()
+    )
+    return f'case " $* " in {" ".join(cases)} esac; exec $BWRAP "$@"'
+
+
+VERSION_0_4 = refusing(perms="Unknown option --perms", size="Unknown option --size")
+SETUID = refusing(
+    cap_add="--cap-add in setuid mode can be used only by root",
+    size="The --size option is not permitted in setuid mode",
+)
+WRITES = "import os; open('raft.log', 'w'); open(os.environ['TMPDIR'] + '/x', 'w'); print('written')"
+
+
+@pytest.mark.parametrize("forks", [False, True])
+def test_old_bubblewrap_works(root: Path, monkeypatch: pytest.MonkeyPatch, forks: bool) -> None:
     if not bubblewrap_works():
         pytest.skip("bubblewrap does not work here")
-    version_0_6 = """
-        case " $* " in
-        *" --help "*) $BWRAP --help | grep -v -e --size ;;
-        *" --size "*) echo "bwrap: Unknown option --size" >&2; exit 1 ;;
-        *) exec $BWRAP "$@" ;;
-        esac
-    """
-    imitate_bubblewrap(root, version_0_6, monkeypatch)
-    box = SandboxedLab(root, choose("bwrap", readable=[]))
-    assert box.run("open('raft.log', 'w'); print('written')") == "written\n"
+    imitate_bubblewrap(root, VERSION_0_4, monkeypatch)
+    python = sys.executable if can_make_namespaces() else python_for_other_users()
+    box = SandboxedLab(root, choose("bwrap", readable=[], python=python), forks)
+    assert box.run(WRITES) == "written\n"
+
+
+def test_bubblewrap_with_the_setuid_bit_works_with_landlock(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    python = python_for_other_users()
+    if not bubblewrap_works() or Sandbox("bwrap", python, [], [], [], user_namespace=True, landlock=True).probe():
+        pytest.skip("bubblewrap does not work with Landlock here")
+    imitate_bubblewrap(root, SETUID, monkeypatch)
+    sandbox = choose("bwrap", readable=[], python=python)
+    assert (sandbox.landlock, sandbox.sized) == (True, False)
+    assert SandboxedLab(root, sandbox, forks=True).run(WRITES) == "written\n"
 
 
 ALLOW = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
@@ -749,6 +770,8 @@ ALLOW = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
     [
         ("bwrap: No permissions to create new namespace", r"\)"),
         ("bwrap: loopback: Failed RTM_NEWADDR: Operation not permitted", f". Ubuntu's AppArmor .*: {ALLOW}"),
+        ("bwrap: Unknown option --ro-bind-try", ". Install bubblewrap 0.4 or newer"),
+        ("bwrap: --cap-add in setuid mode can be used only by root", ". With the setuid bit, .* sudo chmod u-s"),
         ("bwrap: setting up uid map: Permission denied", f". Ubuntu's AppArmor .*: {ALLOW}"),
         (
             "PermissionError: [Errno 1] unshare: Operation not permitted",
