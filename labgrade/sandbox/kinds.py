@@ -49,6 +49,7 @@ class Sandbox:
     user_namespace: bool = False
     sized: bool = False  # bubblewrap can limit a tmpfs
     landlock: bool = False  # with `bwrap`: forked processes use Landlock, because they may not mount folders
+    bwrap: str = "bwrap"  # the program that works: a judge has another PATH than the grader
 
     def __post_init__(self) -> None:
         self.line = f"sandbox {self.kind}"
@@ -134,7 +135,7 @@ class Sandbox:
         if job.forks and not self.landlock:  # to give each process folders of its own, and to kill it
             options += ["--cap-add", "CAP_SYS_ADMIN", "--cap-add", "CAP_KILL", "--dir", STAGE]
         options += bubblewrap.file_options(self._files, job, sized=self.sized)
-        return [shutil.which("bwrap") or "bwrap", *options, "--remount-ro", "/", "--chdir", str(job.copy or "/")]
+        return [self.bwrap, *options, "--remount-ro", "/", "--chdir", str(job.copy or "/")]
 
     def _rights_in_bwrap(self, job: Job, process: Process) -> Rights:
         rights: Rights = {}
@@ -239,9 +240,9 @@ def _find_bwrap(base: Sandbox) -> Sandbox:
     """Return a variant of `bwrap` that works on this machine, with the paths of `base`. Raises SandboxError."""
     if sys.platform != "linux":
         raise SandboxError("it needs Linux")
-    if not shutil.which("bwrap"):
+    if not (program := shutil.which("bwrap")):
         raise SandboxError("it is not installed: install the package bubblewrap")
-    as_root = replace(base, kind="bwrap", sized=True)
+    as_root = replace(base, kind="bwrap", bwrap=os.path.abspath(program), sized=True)
     as_user = replace(as_root, user_namespace=True)
     # In a container, root may lack the rights to use namespaces without a user namespace.
     usual = [as_root, as_user] if as_root.own_user else [as_user]

@@ -752,6 +752,16 @@ def test_old_bubblewrap_works(root: Path, monkeypatch: pytest.MonkeyPatch, forks
     assert box.run(WRITES) == "written\n"
 
 
+def test_judge_starts_the_bubblewrap_that_the_grader_has_tried(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not bubblewrap_works():
+        pytest.skip("bubblewrap does not work here")
+    python = sys.executable if can_make_namespaces() else python_for_other_users()
+    with monkeypatch.context() as grader:
+        imitate_bubblewrap(root, 'exec $BWRAP --setenv STARTED_BY wrapper "$@"', grader)
+        fields = dataclasses.asdict(choose("bwrap", readable=[], python=python))
+    assert SandboxedLab(root, Sandbox(**fields)).run("import os; print(os.environ['STARTED_BY'])") == "wrapper\n"
+
+
 def test_bubblewrap_with_the_setuid_bit_works_with_landlock(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     python = python_for_other_users()
     if not bubblewrap_works() or Sandbox("bwrap", python, [], [], [], user_namespace=True, landlock=True).probe():
@@ -793,7 +803,7 @@ def test_without_capabilities_landlock_separates_forked_processes(root: Path, mo
         pytest.skip("bubblewrap does not work here")
     imitate_bubblewrap(root, WITHOUT_CAPABILITIES, monkeypatch)
     python = python_for_other_users()
-    usual = Sandbox("bwrap", python, [], [], [], user_namespace=True)
+    usual = Sandbox("bwrap", python, [], [], [], user_namespace=True, bwrap=str(root / "bin/bwrap"))
     assert "apparmor_parser" in bubblewrap.remedy_for(usual.probe())
     if "syscall: " in dataclasses.replace(usual, landlock=True).probe():
         pytest.skip("this kernel has no Landlock")
