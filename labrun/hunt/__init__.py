@@ -4,9 +4,15 @@ A scenario is a number of servers and a list of calls of the harness (`disconnec
 Each runs in its own simulated world, and is checked against the lab's checks and the paper's rules. The first scenario
 that fails is shrunk as long as it still fails in the same way. If none fails, the first one with a warning is shrunk.
 
-    scenario      a scenario, and how its steps become lines of a lab test
+    steps         scenarios and their steps, as data
+    scenario      how steps become lines of a lab test
+    cluster_view  the state of the running cluster, for which steps wait
+    habits        the solution's timers and names, with which steps scale their pauses and hold messages
     patterns      sequences of steps for situations that random steps rarely bring about
+    boundaries    patterns for each position next to a snapshot's index
+    phrases       short forms of steps, for both kinds of patterns
     situations    what a scenario has brought about, so that the hunt can prefer what it has rarely seen
+    rounds        the order of the patterns, and which of them have reached their situations
     generate      random scenarios for a part of the lab, and smaller variants of a scenario
     execute       run one scenario in one simulated world
     search        the hunt: generate scenarios until one fails, then shrink it
@@ -23,6 +29,6 @@ service during the whole scenario, and the history of their operations is checke
 **A hunt can be repeated.** The seed of the hunt and the solution determine the scenarios and the seeds of their
 worlds. With a number of scenarios (`--hunt 500x`), a hunt gives the same result on each machine with the same version
 of Python. With a number of seconds (`--hunt 60`), it runs more scenarios on a faster machine. Shrinking is limited by
-the number of runs. A hunt starts with the scenario that failed in the previous hunt. With `-n`, each process has its
-own seed.
+the number of runs and by time, so a slow machine may print a longer scenario. A hunt starts with the scenario that
+failed in the previous hunt. With `-n`, each process has its own seed.
 """

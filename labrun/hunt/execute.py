@@ -7,12 +7,16 @@ such as KeyboardInterrupt.
 
 from __future__ import annotations
 
+import contextlib
+import functools
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labrun.hunt.scenario import Scenario, ScenarioRun
+from labrun.hunt.habits import SLOWEST, Habits, measure, probe_for
+from labrun.hunt.scenario import ScenarioRun
 from labrun.hunt.situations import Situation, Situations
+from labrun.hunt.steps import Scenario, Step
 from labrun.record import Cause, cause_of, message_of, without_numbers
 from labrun.solution.locate import Solution, SolutionError
 from labrun.trials.trial_run import LabTest
@@ -21,9 +25,12 @@ from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported, World
 from labsim.scheduler.core import Schedule
 from labwatch import Journal
+from labwatch.message_fields import Vocabulary
 from raft.config import Config
 
 __tracebackhide__ = True
+
+PROBE_SEED = 1  # the same for each hunt, so that a cached scenario has the same pauses in the next one
 
 
 @dataclass(eq=False, kw_only=True)
@@ -31,19 +38,25 @@ class ScenarioTrial(VirtualTrial):
     """A trial whose test is a scenario."""
 
     scenario: Scenario
+    habits: Habits
     wait_for_calls: bool  # pause before the last check
     scenario_run: ScenarioRun | None = field(default=None, init=False)
-    situations: Situations = field(default_factory=Situations, init=False)
+    situations: Situations = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.situations = Situations(Vocabulary(self.habits.recognised))
 
     def _start_journal(self, world: World) -> Journal | None:
         journal = super()._start_journal(world)
         assert journal is not None
-        journal.listen(self.situations.see, self.situations.KINDS)
+        journal.listen(self.situations.see, self.situations.view.KINDS)
         return journal
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
         assert self.rules is not None
-        self.scenario_run = ScenarioRun(self.scenario, self.rules, wait_for_calls=self.wait_for_calls)
+        self.scenario_run = ScenarioRun(
+            self.scenario, self.habits, self.rules, self.situations, wait_for_calls=self.wait_for_calls
+        )
         return self.scenario_run.run
 
 
@@ -61,8 +74,25 @@ class Target:
     def test(self) -> str:
         return f"TestHunt{self.part}"
 
+    @functools.cached_property
+    def habits(self) -> Habits:
+        """The solution's habits. The first access runs the probe, whose failures the scenarios will find again."""
+        probe = probe_for(self.part)
+        trial = Target(self.solution, probe.part).trial(probe, PROBE_SEED, keep_journal=True, habits=SLOWEST)
+        with contextlib.suppress(Exception):
+            trial.run()
+        if trial.journal is None or trial.rules is None:
+            return Habits()
+        return replace(measure(trial.journal.events), unchecked=trial.rules.monitor.unchecked)
+
     def trial(
-        self, scenario: Scenario, seed: int, *, wait_for_calls: bool = False, keep_journal: bool = False
+        self,
+        scenario: Scenario,
+        seed: int,
+        *,
+        wait_for_calls: bool = False,
+        keep_journal: bool = False,
+        habits: Habits | None = None,
     ) -> ScenarioTrial:
         return ScenarioTrial(
             self.solution,
@@ -77,6 +107,7 @@ class Target:
             keep_journal=keep_journal,
             rules_first=True,
             scenario=scenario,
+            habits=habits or self.habits,
             wait_for_calls=wait_for_calls,
         )
 
@@ -94,6 +125,8 @@ class Outcome:
     message: str = ""
     warnings: dict[str, str] = field(default_factory=dict)  # of the paper's rules, by kind
     situations: list[Situation] = field(default_factory=list)
+    has_missed_a_state: bool = False  # whether a step has waited in vain
+    timed_steps: tuple[Step, ...] = ()  # the scenario's steps, with a pause in ms in place of each wait
 
     def is_like(self, other: Outcome) -> bool:
         """Whether it has the other outcome's kind of failure, or if both have passed, the kind of its first warning."""
@@ -117,6 +150,7 @@ def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bo
     if run := trial.scenario_run:
         outcome.scenario = replace(scenario, steps=tuple(run.steps))
         outcome.lines, outcome.steps = run.lines, run.step_lines
+        outcome.has_missed_a_state, outcome.timed_steps = run.has_missed_a_state, tuple(run.timed_steps)
     if trial.rules:
         outcome.warnings = {warning.partition(":")[0]: warning for warning in trial.rules.warnings}
     outcome.situations = list(trial.situations.seen)

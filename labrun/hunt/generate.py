@@ -10,26 +10,29 @@ does. This needs a fifth of the runs of Hypothesis, which does not know steps.
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator
 from dataclasses import replace
 from random import Random
 
-from labrun.hunt.patterns import EVERY_ROLE, Pattern, patterns_of
-from labrun.hunt.scenario import Scenario, Step
+from labrun.hunt.patterns import Pattern, patterns_of
+from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 
 SERVERS = (3, 3, 3, 3, 3, 4, 5, 5, 5, 7)
-PAUSES = (0, 0, 0, 1, 3, 10, 30, 100, 300, 300, 600, 1000)  # ms
-FIRST_PAUSES = (0, 300, 600, 1000, 1000, 1000)  # ms; there is usually a leader after one second
-LOOK_SHARE, LOOK_PAUSE = 0.3, 300  # in this share of the scenarios, a `look` follows each pause of so many ms
-MEAN_STEPS, MAX_STEPS = 8, 40
+PAUSES = (
+    *(Step("wait", pause=ms) for ms in (0, 0, 0, 1, 3, 10)),
+    *(Step("wait", beats=beats) for beats in (0.25, 0.8, 2.5)),
+    *(Step("wait", timeouts=timeouts) for timeouts in (0.4, 0.75, 1.25)),
+)
+FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[Step("await_leader", beats=2)] * 3)
+LOOK_SHARE = 0.3  # in this share of the scenarios, a `look` follows each pause of more than a heartbeat
+MEAN_STEPS, MAX_STEPS = 8, 60
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
-LONG_PAUSE = 1000  # ms, which replaces several pauses
+LONG_PAUSE = Step("wait", timeouts=1.25)  # replaces several pauses
 MAX_BURST = {"2A": 0, "2B": 4, "2C": 4, "2D": 12, "3A": 0, "3B": 0}
 """The most commands of a burst. In 2D, services make a snapshot after every ten."""
 
 
-_NETWORK = ("wait", "cut", "join", "join_all", "partition", "look", "lossy", "reorder", "calm")
+_NETWORK = ("wait", "cut", "join", "join_all", "partition", "look", "lossy", "reorder", "calm", "await_leader")
 _DELAYS = ("cast", "hold_requests", "hold_replies", "stop_holding", "release", "lose")
 _COMMANDS = ("burst", "burst_everywhere", "trickle")
 _CRASHES = ("crash", "restart", "bounce")
@@ -42,47 +45,45 @@ KINDS = {
     "3A": _NETWORK + _DELAYS + _CRASHES,  # clients send commands all the time
     "3B": _NETWORK + _DELAYS + _CRASHES,
 }
-"""The kinds of steps for each part of the lab."""
+"""The kinds of random steps for each part of the lab."""
+
+_NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
+_NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
+"""The kinds of steps that only patterns have. A part has each of them if it has the other kind."""
 
 
 def generate(rng: Random, part: str) -> Scenario:
     """Return a scenario of random steps."""
     kinds = [kind for kind in KINDS[part] if rng.random() < 0.5] or list(KINDS[part])
     count = min(int(rng.expovariate(1 / MEAN_STEPS)) + 1, MAX_STEPS)
-    steps = [Step("wait", pause=rng.choice(FIRST_PAUSES))]
+    steps = [rng.choice(FIRST_STEPS)]
     looks = rng.random() < LOOK_SHARE
     for _ in range(count):
         steps.append(_random_step(rng, rng.choice(kinds), part))
-        if looks and steps[-1].pause >= LOOK_PAUSE:
+        if looks and (steps[-1].beats > 1 or steps[-1].timeouts):
             steps.append(Step("look"))
     return Scenario(part, rng.choice(SERVERS), tuple(steps))
 
 
 def _random_step(rng: Random, kind: str, part: str) -> Step:
-    step = Step(kind, rng.randrange(64), rng.randint(1, MAX_BURST[part] or 1), rng.choice(PAUSES))
+    step = Step(kind, rng.randrange(64), rng.randint(1, MAX_BURST[part] or 1)).with_pause_of(rng.choice(PAUSES))
     if kind not in ("hold_requests", "hold_replies"):
         return step
     senders, receivers = (rng.choice([EVERY_ROLE, EVERY_ROLE, 1, 2, 4, rng.randint(1, EVERY_ROLE)]) for _ in range(2))
-    return Step(kind, pause=step.pause, roles=senders, receivers=receivers, method=rng.choice(METHODS))
-
-
-def pattern_scenarios(rng: Random, part: str) -> Iterator[Scenario]:
-    """Yield scenarios without end, in rounds that contain each pattern of the part. Every second round is varied."""
-    patterns = patterns_of(part)
-    for is_varied in itertools.cycle([False, True]):
-        for pattern in rng.sample(patterns, len(patterns)):
-            scenario = from_pattern(rng, pattern, part)
-            yield vary(rng, scenario) if is_varied else scenario
+    return Step(kind, roles=senders, receivers=receivers, method=rng.choice(METHODS)).with_pause_of(step)
 
 
 def from_pattern(rng: Random, pattern: Pattern, part: str) -> Scenario:
-    return Scenario(part, rng.choice(pattern.servers), (Step("wait", pause=1000), *_steps_of(rng, pattern, part)))
+    return Scenario(part, rng.choice(pattern.servers), tuple(_steps_of(rng, pattern, part)))
 
 
-def _steps_of(rng: Random, pattern: Pattern, part: str) -> list[Step]:
-    """Draw the steps of a pattern. Steps that the part does not have are replaced by their pauses."""
-    steps = Step("cast"), *pattern.steps(rng)
-    return [step if step.kind in KINDS[part] else Step("wait", pause=step.pause) for step in steps]
+def _steps_of(rng: Random, pattern: Pattern, part: str) -> Iterator[Step]:
+    """Draw the steps of a pattern. Steps that the part does not have are replaced by pauses."""
+    for step in (Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("cast"), *pattern.steps(rng)):
+        if _NEEDS.get(step.kind, step.kind) in KINDS[part]:
+            yield step
+        else:
+            yield WAIT.with_pause_of(step)._replace(beats=step.beats + 1.5 * step.kind.startswith("await_"))
 
 
 def vary(rng: Random, scenario: Scenario) -> Scenario:
@@ -95,7 +96,7 @@ def vary(rng: Random, scenario: Scenario) -> Scenario:
         elif change == "add" or place == len(steps):
             steps.insert(place, _random_step(rng, rng.choice(KINDS[part]), part))
         elif change == "pause":
-            steps[place] = steps[place]._replace(pause=rng.choice(PAUSES))
+            steps[place] = steps[place].with_pause_of(rng.choice(PAUSES))
         else:
             del steps[place]
     return replace(scenario, steps=tuple(steps[:MAX_STEPS]))
@@ -120,17 +121,17 @@ def _fewer(steps: tuple[Step, ...]) -> Iterator[tuple[Step, ...]]:
         for start in range(len(steps) - size, -1, -size):  # later steps are needed less often
             before, after = steps[:start], steps[start + size :]
             yield before + after
-            if before and any(step.pause for step in steps[start : start + size]) and before[-1].pause != LONG_PAUSE:
-                yield (*before[:-1], before[-1]._replace(pause=LONG_PAUSE), *after)
+            if before and any(step.has_pause for step in steps[start : start + size]) and not before[-1].timeouts:
+                yield (*before[:-1], before[-1].with_pause_of(LONG_PAUSE), *after)
         size //= 2
 
 
 def _simpler(step: Step) -> Iterator[Step]:
     """Yield the pause of a step without the step, and the step with simpler values."""
     if step.kind != "wait":
-        yield Step("wait", pause=step.pause)
-    if step.pause:
-        yield step._replace(pause=0)
+        yield WAIT.with_pause_of(step)
+    if step.has_pause:
+        yield step.with_pause_of(WAIT)
     if step.target:
         yield step._replace(target=0)
     if step.commands > 1:

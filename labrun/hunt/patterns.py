@@ -1,7 +1,8 @@
 """Patterns: sequences of steps that bring about a situation which random steps rarely do.
 
 Each pattern begins in a cluster with a leader, and draws its details at random. Its steps name servers by their roles
-(labrun.hunt.scenario). It does not know the solution's timeouts, so it brings its situation about only in some runs.
+(labrun.hunt.steps). They wait for states where they can, and their other pauses scale with the solution's timers. The
+first line of a pattern's docstring names its situation in the report of a hunt.
 """
 
 from __future__ import annotations
@@ -10,92 +11,91 @@ from collections.abc import Callable, Iterator
 from random import Random
 from typing import NamedTuple
 
-from labrun.hunt.scenario import Step
+from labrun.hunt.execute import Outcome
+from labrun.hunt.phrases import (
+    NEW_LEADER,
+    applied,
+    beats,
+    elect,
+    hold_only,
+    lose_held,
+    maybe,
+    replies,
+    requests,
+    stored,
+    timed_out,
+    timeouts,
+)
+from labrun.hunt.situations import Arrival, Situation
+from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
 
-LEADER, FOLLOWER, OTHER = 1, 2, 4  # roles, at the beginning of a pattern
-EVERY_ROLE = 127
-ELECTION = 1200  # ms, in which a majority without a leader usually elects one
 SNAPSHOT = 11  # so many commands make the services take a snapshot
 FIRST_SNAPSHOT = 9  # the last index of their first one
-
-
-def _all_but(roles: int) -> int:
-    return EVERY_ROLE & ~roles
-
-
-def _requests(senders: int, receivers: int = EVERY_ROLE, method: str = "", pause: int = 0) -> Step:
-    return Step("hold_requests", pause=pause, roles=senders, receivers=receivers, method=method)
-
-
-def _replies(senders: int, receivers: int = EVERY_ROLE, method: str = "", pause: int = 0) -> Step:
-    return Step("hold_replies", pause=pause, roles=senders, receivers=receivers, method=method)
-
-
-def _maybe(rng: Random, *steps: Step) -> tuple[Step, ...]:
-    return steps if rng.random() < 0.5 else ()
-
-
-def _hold_only(*holds: Step) -> Iterator[Step]:
-    """Hold these messages from now on, in place of the earlier kinds."""
-    yield Step("stop_holding")
-    yield from holds
-
-
-def _lose_held(pause: int = 0) -> Iterator[Step]:
-    """Lose the held messages, and let new ones pass."""
-    yield Step("stop_holding")
-    yield Step("lose", pause=pause)
+SILENCE = Step("wait", pause=1000, timeouts=4.2)  # long enough for the warning "postponed election"
+IDLE = Step("wait", pause=4000, beats=10)  # long enough for the warning of a follower that stays behind
 
 
 def late_votes(rng: Random) -> Iterator[Step]:
     """Votes arrive when their candidate is in a later term."""
-    yield _replies(EVERY_ROLE, method="RequestVote")
-    yield Step("cut", pause=rng.choice([800, 1500]))
-    yield _requests(EVERY_ROLE, pause=rng.choice([400, 800]))
-    yield Step("release", roles=rng.choice([LEADER, FOLLOWER, OTHER]), pause=100)
+    yield from (replies(EVERY_ROLE, method="RequestVote"), Step("cut"), timed_out(FOLLOWER | OTHER), beats(0.2))
+    yield from (requests(EVERY_ROLE), timed_out(FOLLOWER | OTHER))
+    yield Step("release", roles=rng.choice([FOLLOWER, OTHER]), beats=1)
 
 
 def rival_candidates(rng: Random) -> Iterator[Step]:
-    """The requests of candidates arrive one candidate after another, and servers restart in between."""
-    yield _requests(EVERY_ROLE, pause=rng.choice([800, 800, 1500]))
+    """The requests of two candidates arrive one after another."""
+    yield from (requests(EVERY_ROLE), timed_out(FOLLOWER | OTHER), timeouts(rng.choice([0, 0, 1])))
     for role in rng.sample([FOLLOWER, OTHER], 2):
-        yield from _maybe(rng, Step("bounce", roles=rng.choice([LEADER, _all_but(role)])))
+        yield from maybe(rng, Step("bounce", roles=rng.choice([LEADER, all_but(role)])))
         yield Step("release", roles=role, pause=10)
+
+
+def forgotten_vote(rng: Random) -> Iterator[Step]:
+    """A server votes, hears a leader of a newer term, restarts, and then gets the request of the vote's rival."""
+    voter, winner, rival = LEADER, *rng.sample([FOLLOWER, OTHER], 2)
+    yield from (requests(EVERY_ROLE), timed_out(winner | rival))
+    yield Step("release", roles=winner, pause=10)
+    yield from (Step("crash", roles=voter), Step("stop_holding"), Step("bounce", roles=winner), Step("await_election"))
+    yield from (
+        replies(voter),
+        Step("restart", roles=voter, beats=1.5),
+        Step("bounce", roles=voter),
+        Step("stop_holding"),
+    )
+    yield Step("release", roles=rival, pause=10)
 
 
 def silent_winner(rng: Random) -> Iterator[Step]:
     """Servers vote, and then hear nothing from the winner."""
-    yield _requests(EVERY_ROLE, method="AppendEntries", pause=rng.choice([2000, 3000]))
+    yield from (requests(EVERY_ROLE, method="AppendEntries"), Step("await_election"), timeouts(rng.choice([2, 3])))
 
 
 def power_cut(rng: Random) -> Iterator[Step]:
     """All servers restart at once, so that a service has only what it has saved."""
-    yield Step("wait", pause=rng.choice([300, 1000]))
-    yield Step("bounce", roles=EVERY_ROLE, pause=ELECTION)
+    yield from (beats(rng.choice([2.5, 8])), Step("bounce", roles=EVERY_ROLE), NEW_LEADER, beats(3))
 
 
 def old_leader(rng: Random) -> Iterator[Step]:
     """The requests of a leader arrive after the next election, perhaps at servers that have restarted."""
-    yield from _maybe(rng, Step("cut", roles=FOLLOWER), Step("burst", commands=SNAPSHOT, pause=200))
-    yield _requests(LEADER)
-    yield from _maybe(rng, _requests(EVERY_ROLE, OTHER, "RequestVote"), _requests(OTHER))
+    yield from maybe(rng, Step("cut", roles=FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
+    yield requests(LEADER)
+    yield from maybe(rng, requests(EVERY_ROLE, OTHER, "RequestVote"), requests(OTHER))
     yield Step("join_all")
-    yield Step("burst", commands=rng.randint(1, 3), pause=ELECTION)
-    yield Step("burst", commands=rng.choice([0, 1, SNAPSHOT]), pause=rng.choice([100, 600]))
-    yield Step("stop_holding", pause=rng.choice([0, 500]))
-    yield from _maybe(rng, Step("bounce", roles=rng.choice([FOLLOWER, OTHER, EVERY_ROLE])))
+    yield from (Step("burst", commands=rng.randint(1, 3)), timed_out(OTHER), timeouts(0.6))
+    yield Step("burst", commands=rng.choice([0, 1, SNAPSHOT]), beats=rng.choice([1, 5]))
+    yield Step("stop_holding", beats=rng.choice([0, 4]))
+    yield from maybe(rng, Step("bounce", roles=rng.choice([FOLLOWER, OTHER, EVERY_ROLE])))
     yield Step("release", roles=LEADER, pause=50)
-    yield Step("look", pause=300)
+    yield Step("look", beats=2.5)
 
 
 def next_leader(rng: Random) -> Iterator[Step]:
     """A follower catches up, becomes the leader, and then gets the entries or snapshots that were held for it."""
-    yield _requests(LEADER, FOLLOWER)
-    yield Step("burst", commands=rng.choice([1, SNAPSHOT, SNAPSHOT]), pause=200)
-    yield Step("stop_holding", pause=300)
-    yield _requests(LEADER, method="AppendEntries")
-    yield _requests(OTHER, pause=1500)
-    yield Step("stop_holding", pause=300)
+    yield requests(LEADER, FOLLOWER)
+    yield from (Step("burst", commands=rng.choice([1, SNAPSHOT, SNAPSHOT])), applied(LEADER), beats(1.2))
+    yield from (Step("stop_holding"), stored(FOLLOWER), beats(1))
+    yield from (requests(LEADER, method="AppendEntries"), requests(OTHER), Step("await_leader", roles=FOLLOWER))
+    yield Step("stop_holding", pause=400, beats=2)
     yield Step("release", roles=LEADER, pause=50)
     yield Step("look")
 
@@ -104,139 +104,141 @@ def outdated_leader(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the requests of a leader, whose followers do not know these terms."""
     yield from _run_ahead(commands=rng.choice([0, SNAPSHOT, SNAPSHOT]))
     if rng.random() < 0.8:
-        yield _replies(FOLLOWER)
-    yield Step("wait", pause=3500)
-    yield Step("look")
+        yield replies(FOLLOWER)
+    yield from (SILENCE, Step("look"))
 
 
 def outdated_candidates(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the requests of candidates that hear nothing."""
     yield from _run_ahead(commands=0)
-    yield _replies(FOLLOWER)
-    yield _requests(LEADER)
-    yield _requests(EVERY_ROLE, _all_but(FOLLOWER))
-    yield Step("bounce", roles=LEADER, pause=900)
-    yield Step("lose", pause=3500)  # the follower's last Calls end when the candidates have begun
+    yield from (replies(FOLLOWER), requests(LEADER), requests(EVERY_ROLE, all_but(FOLLOWER)))
+    yield Step("bounce", roles=LEADER, timeouts=1.1)
+    yield from (Step("lose"), SILENCE)  # the follower's last Calls end when the candidates have begun
 
 
 def _run_ahead(commands: int) -> Iterator[Step]:
     """A follower holds many elections alone. Afterwards, its requests are still held."""
-    yield _requests(FOLLOWER)
-    yield _requests(EVERY_ROLE, FOLLOWER)
-    yield Step("burst", commands=commands, pause=6000)
-    yield Step("stop_holding")
-    yield _requests(FOLLOWER)
+    yield from (requests(FOLLOWER), requests(EVERY_ROLE, FOLLOWER))
+    yield Step("burst", commands=commands, timeouts=8)
+    yield from hold_only(requests(FOLLOWER))
     yield Step("lose")
 
 
 def server_far_behind(rng: Random) -> Iterator[Step]:
     """A restarted server can learn the newer terms only from replies."""
-    yield _requests(EVERY_ROLE, pause=2500)
-    yield Step("bounce", roles=LEADER)
-    yield Step("stop_holding")
-    yield _requests(_all_but(LEADER), pause=1700)
+    yield from (requests(EVERY_ROLE), timeouts(3), Step("bounce", roles=LEADER))
+    yield from hold_only(requests(all_but(LEADER)))
+    yield from (timed_out(LEADER), timeouts(1.2))
+
+
+def idle_leader(rng: Random) -> Iterator[Step]:
+    """A follower that has missed entries returns to a leader that gets no more commands."""
+    yield from maybe(rng, Step("burst"), applied(EVERY_ROLE))
+    yield from (Step("cut", roles=FOLLOWER), Step("burst", commands=rng.randint(1, 3)), applied(LEADER))
+    yield from (requests(LEADER), requests(FOLLOWER), Step("await_election"))  # a new leader knows no follower's log
+    yield from lose_held()
+    yield from (Step("join_all"), IDLE)
 
 
 def lagging_follower(rng: Random) -> Iterator[Step]:
     """Entries and snapshots for a follower overtake each other, or their replies do, or some of them are lost."""
     holds = [
-        _requests(LEADER, FOLLOWER),
-        _requests(LEADER, FOLLOWER, "AppendEntries"),
-        _requests(LEADER, FOLLOWER, "InstallSnapshot"),
-        _replies(FOLLOWER),
-        _replies(FOLLOWER, method="AppendEntries"),
+        requests(LEADER, FOLLOWER),
+        requests(LEADER, FOLLOWER, "AppendEntries"),
+        requests(LEADER, FOLLOWER, "InstallSnapshot"),
+        replies(FOLLOWER),
+        replies(FOLLOWER, method="AppendEntries"),
     ]
-    yield from _maybe(rng, _requests(FOLLOWER))  # so that it deposes no leader
-    yield from _maybe(rng, Step("burst", commands=rng.randint(1, SNAPSHOT), pause=150))
+    yield from maybe(rng, requests(FOLLOWER))  # so that it deposes no leader
+    yield from maybe(rng, Step("burst", commands=rng.randint(1, SNAPSHOT), beats=1.25))
     for _ in range(rng.randint(1, 3)):
         yield from rng.sample(holds, rng.randint(1, 2))
-        yield Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]), pause=rng.choice([30, 150, 300, 1000]))
-        yield Step("stop_holding", pause=rng.choice([0, 150, 300]))
-    yield Step(rng.choice(["release", "release", "lose"]), pause=100)
-    yield from _maybe(rng, Step("bounce", roles=FOLLOWER, pause=100))
+        yield Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]))
+        yield rng.choice([beats(0.25), beats(1.25), beats(2.5), timeouts(1.25)])
+        yield Step("stop_holding", beats=rng.choice([0, 1.25, 2.5]))
+    yield Step(rng.choice(["release", "release", "lose"]), beats=1)
+    yield from maybe(rng, Step("bounce", roles=FOLLOWER, beats=1))
 
 
 def two_snapshots(rng: Random) -> Iterator[Step]:
     """Two snapshots and the entries before them reach a follower in any order."""
-    yield _requests(FOLLOWER)
-    yield _requests(LEADER, FOLLOWER)
+    yield from (requests(FOLLOWER), requests(LEADER, FOLLOWER))
     for _ in range(2):
-        yield Step("burst", commands=SNAPSHOT, pause=150)
-    yield from _maybe(rng, Step("slow", roles=FOLLOWER))
-    yield Step("release", roles=LEADER, pause=150)
+        yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), beats(1.1))
+    yield from maybe(rng, Step("slow", roles=FOLLOWER))
+    yield Step("release", roles=LEADER, beats=1.25)
 
 
 def late_acknowledgement(rng: Random) -> Iterator[Step]:
     """A follower gets a snapshot that covers only some of the entries which it has acknowledged."""
-    yield _replies(EVERY_ROLE, LEADER)
-    yield Step("burst", commands=rng.randint(SNAPSHOT, 15), pause=150)
-    yield _requests(LEADER, FOLLOWER, "AppendEntries")
-    yield Step("release", roles=OTHER, pause=200)
+    yield replies(EVERY_ROLE, LEADER)
+    yield from (Step("burst", commands=rng.randint(SNAPSHOT, 15)), stored(EVERY_ROLE))
+    yield requests(LEADER, FOLLOWER, "AppendEntries")
+    yield from (Step("release", roles=OTHER), Step("await_snapshot", roles=FOLLOWER, pause=10))
 
 
 def late_entries(rng: Random) -> Iterator[Step]:
     """A follower catches up, and then gets an old snapshot, and later entries with an old LeaderCommit."""
-    yield _replies(EVERY_ROLE, LEADER)
-    yield Step("burst", commands=SNAPSHOT, pause=130)
-    yield _requests(LEADER)
-    yield Step("burst", commands=rng.randint(1, 3), pause=130)
-    yield Step("release", roles=OTHER, pause=130)  # the leader commits only the first burst
-    yield from _hold_only(_requests(LEADER, OTHER), _replies(FOLLOWER, method="AppendEntries", pause=130))
-    yield Step("release", roles=LEADER, pause=150)
+    yield replies(EVERY_ROLE, LEADER)
+    yield from (Step("burst", commands=SNAPSHOT), stored(EVERY_ROLE), requests(LEADER))
+    yield Step("burst", commands=rng.randint(1, 3), beats=1.1)
+    yield Step("release", roles=OTHER, beats=1.1)  # the leader commits only the first burst
+    yield from hold_only(requests(LEADER, OTHER), replies(FOLLOWER, method="AppendEntries"), beats(1.1))
+    yield Step("release", roles=LEADER, beats=1.25)
 
 
 def only_a_snapshot(rng: Random) -> Iterator[Step]:
-    """A follower catches up by a snapshot that no entry follows."""
-    yield _requests(LEADER, FOLLOWER)
-    yield Step("burst", commands=FIRST_SNAPSHOT, pause=rng.choice([150, 250]))
-    yield from _lose_held(pause=2000)
+    """A follower catches up by a snapshot that no entry follows, after its first copy was lost."""
+    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=FIRST_SNAPSHOT), applied(LEADER), beats(1.1))
+    yield from lose_held()
+    yield Step("await_snapshot", roles=FOLLOWER, pause=1500, beats=3)
 
 
 def refused_snapshot(rng: Random) -> Iterator[Step]:
     """A follower refuses a snapshot of an older term, and the refusal arrives when its sender leads again."""
-    yield _requests(LEADER, FOLLOWER)
-    yield Step("burst", commands=SNAPSHOT, pause=200)
-    yield from _lose_held()
-    yield _requests(LEADER, FOLLOWER, "InstallSnapshot", pause=250)
-    yield from (_requests(OTHER), _replies(FOLLOWER), _requests(LEADER, FOLLOWER, pause=900))
+    yield from (requests(LEADER, FOLLOWER), requests(FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
+    yield from lose_held()
+    yield from (requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2))
+    yield from (requests(OTHER), replies(FOLLOWER), requests(LEADER, FOLLOWER), timed_out(FOLLOWER))
     yield Step("release", roles=LEADER, pause=50)
-    yield from _hold_only(_requests(OTHER), _replies(FOLLOWER), _requests(LEADER, FOLLOWER, "InstallSnapshot"))
-    yield Step("wait", pause=rng.choice([1200, 2000]))
+    yield from hold_only(requests(OTHER), replies(FOLLOWER), requests(LEADER, FOLLOWER, "InstallSnapshot"))
+    yield Step("await_leader", roles=LEADER, beats=1)
     yield Step("release", roles=FOLLOWER, pause=50)
-    yield from _lose_held()
+    yield from lose_held()
 
 
 def busy_service(rng: Random) -> Iterator[Step]:
-    """A snapshot arrives while the follower's service is still busy with older entries."""
+    """A snapshot arrives while the follower's slow service works through older entries."""
     yield Step("slow", roles=FOLLOWER)
-    yield Step("burst", commands=rng.choice([8, SNAPSHOT, 17]), pause=rng.choice([150, 250]))
-    yield _requests(LEADER, FOLLOWER, "AppendEntries")
-    yield Step("burst", commands=SNAPSHOT, pause=rng.choice([300, 450, 600]))
+    yield from (Step("burst", commands=rng.choice([8, SNAPSHOT, 17])), applied(FOLLOWER, rng.randint(1, 3)))
+    yield requests(LEADER, FOLLOWER, "AppendEntries")
+    yield Step("burst", commands=SNAPSHOT)
+    yield Step("await_snapshot", roles=FOLLOWER, pause=rng.choice([150, 300, 450]))
     yield Step("stop_holding")
-    yield from _maybe(rng, Step("bounce", roles=FOLLOWER))
+    yield from maybe(rng, Step("bounce", roles=FOLLOWER))
 
 
 def conflicting_log(rng: Random) -> Iterator[Step]:
     """A deposed leader with a long log returns, gets only some kinds of messages, and times out first."""
     yield Step("cut", roles=LEADER)
-    yield Step("burst", roles=LEADER, commands=rng.choice([3, 15, 15]), pause=ELECTION)
-    yield Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]), pause=200)
-    yield rng.choice([_requests(EVERY_ROLE, LEADER, "AppendEntries"), _replies(LEADER)])
-    yield _requests(LEADER)
-    yield Step("join_all", pause=rng.choice([300, 1200, 1200]))
+    yield from (Step("burst", roles=LEADER, commands=rng.choice([3, 15, 15])), NEW_LEADER)
+    yield from (Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT])), applied(all_but(LEADER)))
+    yield rng.choice([requests(EVERY_ROLE, LEADER, "AppendEntries"), replies(LEADER)])
+    yield from (requests(LEADER), Step("join_all"), rng.choice([beats(2.5), timeouts(1.5), timeouts(1.5)]))
     yield Step("stop_holding")
-    yield from _maybe(rng, Step("cut", pause=ELECTION))
+    yield from maybe(rng, Step("cut"), NEW_LEADER)
 
 
 def snapshot_over_conflict(rng: Random) -> Iterator[Step]:
     """A deposed leader with a long log refuses entries, gets only a snapshot, and times out."""
-    yield from (_requests(LEADER), _requests(EVERY_ROLE, LEADER))
-    yield Step("burst", roles=LEADER, commands=15, pause=ELECTION)
-    yield Step("burst", commands=SNAPSHOT, pause=200)
-    yield from _lose_held()
-    yield from (_requests(LEADER), _replies(LEADER, pause=150))
-    yield from _hold_only(_requests(LEADER), _requests(EVERY_ROLE, LEADER, "AppendEntries"))
-    yield Step("release", roles=LEADER, pause=rng.choice([1200, 2000]))
+    yield from (requests(LEADER), requests(EVERY_ROLE, LEADER))
+    yield from (Step("burst", roles=LEADER, commands=15), NEW_LEADER)
+    yield from (Step("burst", commands=SNAPSHOT), applied(all_but(LEADER)))
+    yield from lose_held()
+    yield from (requests(LEADER), replies(LEADER), beats(1.25))
+    yield from hold_only(requests(LEADER), requests(EVERY_ROLE, LEADER, "AppendEntries"))
+    yield from (Step("release", roles=LEADER), Step("await_snapshot", roles=LEADER, beats=1))
+    yield from (requests(EVERY_ROLE, LEADER), timed_out(LEADER))
 
 
 def conflict_after_snapshot(rng: Random) -> Iterator[Step]:
@@ -248,7 +250,7 @@ def snapshot_after_conflict(rng: Random) -> Iterator[Step]:
     """A leader gets a refusal when a snapshot has replaced the entries in conflict."""
     between = rng.randint(1, 3)
     yield from _late_refusal(before=0, between=between)
-    yield Step("burst", commands=rng.choice([10, 20]) - between, pause=rng.choice([10, 60]))
+    yield from (Step("burst", commands=rng.choice([10, 20]) - between), applied(all_but(LEADER), FIRST_SNAPSHOT))
 
 
 def _late_refusal(before: int, between: int) -> Iterator[Step]:
@@ -256,19 +258,16 @@ def _late_refusal(before: int, between: int) -> Iterator[Step]:
 
     The first leader commits `before` commands, and the second one `between`.
     """
-    yield Step("burst", commands=before, pause=150)
-    yield Step("cut", roles=LEADER)
-    yield Step("burst", roles=LEADER, commands=15, pause=ELECTION)
-    yield Step("burst", commands=between, pause=200)
-    yield Step("bounce", pause=ELECTION)  # the next leader begins at the end of its own log
-    yield _replies(LEADER)
-    yield Step("join_all", pause=150)
+    yield from (Step("burst", commands=before), applied(EVERY_ROLE), Step("cut", roles=LEADER))
+    yield from (Step("burst", roles=LEADER, commands=15), NEW_LEADER)
+    yield from (Step("burst", commands=between), applied(all_but(LEADER)))
+    yield from (Step("bounce"), NEW_LEADER)  # the next leader begins at the end of its own log
+    yield from (replies(LEADER), Step("join_all", beats=1.25))
 
 
 def forgotten_term(rng: Random) -> Iterator[Step]:
     """A server learns a term without voting in it, restarts, and then gets the requests of older terms."""
-    yield _requests(EVERY_ROLE)
-    yield Step("burst", pause=rng.choice([2500, 3500]))
+    yield from (requests(EVERY_ROLE), Step("burst", timeouts=rng.choice([2, 3])), timed_out(FOLLOWER))
     yield Step("release", roles=FOLLOWER, pause=10)
     yield Step("bounce", roles=LEADER)
     yield Step("release", roles=OTHER, pause=10)
@@ -276,91 +275,118 @@ def forgotten_term(rng: Random) -> Iterator[Step]:
 
 def two_lost_leaders(rng: Random) -> Iterator[Step]:
     """Two leaders in a row append entries that reach nobody, and then the first one returns (Figure 8)."""
-    yield Step("burst", commands=rng.choice([0, SNAPSHOT]), pause=150)
-    yield Step("cut", roles=LEADER)
-    yield Step("burst", roles=LEADER, commands=rng.randint(1, 4), pause=ELECTION)
-    yield Step("cut")
-    yield Step("burst", commands=rng.randint(1, 5))
-    yield Step("join", roles=LEADER, pause=1500)
-    yield from _maybe(rng, Step("cut", roles=LEADER), Step("join", roles=_all_but(LEADER), pause=1500))
-    yield from _maybe(rng, Step("burst_everywhere", pause=150))
+    yield from (Step("burst", commands=rng.choice([0, SNAPSHOT])), applied(EVERY_ROLE), Step("cut", roles=LEADER))
+    yield from (Step("burst", roles=LEADER, commands=rng.randint(1, 4)), NEW_LEADER, Step("cut"))
+    yield from (Step("burst", commands=rng.randint(1, 5)), Step("join", roles=LEADER), NEW_LEADER, beats(2))
+    yield from maybe(rng, Step("cut", roles=LEADER), Step("join", roles=all_but(LEADER)), NEW_LEADER, beats(2))
+    yield from maybe(rng, Step("burst_everywhere", beats=1.25))
 
 
 def figure_8(rng: Random) -> Iterator[Step]:
     """A leader brings entries of its earlier term to a majority, and the next leader replaces them (Figure 8)."""
     for commands in (rng.randint(2, 4), 1):
         # The leader reaches nobody and hears no successor. So it gets ahead in terms, and wins once it is heard.
-        yield from (_requests(LEADER), _requests(EVERY_ROLE, LEADER, "AppendEntries"))
-        yield Step("burst", roles=LEADER, commands=commands, pause=2000)
-        yield from _lose_held()
+        yield from (requests(LEADER), requests(EVERY_ROLE, LEADER, "AppendEntries"))
+        yield from (Step("burst", roles=LEADER, commands=commands), Step("await_election"), timeouts(1.75))
+        yield from lose_held()
         yield Step("cast")
-    yield _requests(EVERY_ROLE, FOLLOWER, "AppendEntries", pause=ELECTION)
-    yield from _maybe(rng, Step("stop_holding", pause=300))
-    yield Step("burst_everywhere", pause=150)
+    yield from (requests(EVERY_ROLE, FOLLOWER, "AppendEntries"), timeouts(1.5))
+    yield from maybe(rng, Step("stop_holding", beats=2.5))
+    yield Step("burst_everywhere", beats=1.25)
 
 
 def minority(rng: Random) -> Iterator[Step]:
     """A leader commits an entry, and then reaches only one follower, which has not heard of this."""
-    yield from _maybe(rng, _requests(LEADER, FOLLOWER))
-    yield Step("burst", pause=rng.choice([3, 30, 150]))
-    yield Step("partition", roles=LEADER | FOLLOWER)
-    yield Step("burst", commands=2)
-    yield Step("stop_holding", pause=ELECTION)
-    yield Step("burst", commands=2, pause=300)
+    yield from maybe(rng, requests(LEADER, FOLLOWER))
+    yield from (Step("burst"), rng.choice([Step("wait", pause=3), applied(LEADER), beats(1.25)]))
+    yield from (Step("partition", roles=LEADER | FOLLOWER), Step("burst", commands=2))
+    yield Step("stop_holding", timeouts=1.5)
+    yield Step("burst", commands=2, beats=2.5)
 
 
 def returning_leader(rng: Random) -> Iterator[Step]:
     """A leader loses entries that one follower has acknowledged, and then leads again, with a shorter log."""
     yield Step("partition", roles=LEADER | FOLLOWER)
-    yield from _maybe(rng, _replies(FOLLOWER, LEADER))
-    yield Step("burst", commands=rng.randint(2, 4), pause=150)
-    yield Step("stop_holding")
-    yield Step("cut", roles=FOLLOWER, pause=ELECTION)
-    yield Step("burst")
-    yield Step("partition", roles=FOLLOWER, pause=300)
-    yield _requests(_all_but(LEADER), pause=rng.choice([1200, 2000]))
+    yield from maybe(rng, replies(FOLLOWER, LEADER))
+    yield from (Step("burst", commands=rng.randint(2, 4)), stored(FOLLOWER), Step("stop_holding"))
+    yield from (Step("cut", roles=FOLLOWER), NEW_LEADER, Step("burst"))
+    yield from (Step("partition", roles=FOLLOWER), stored(all_but(FOLLOWER)))
+    yield from (*elect(LEADER), beats(1))
     yield Step("partition", roles=LEADER | OTHER)
-    yield Step("burst", roles=LEADER, pause=150)
-    yield Step("release", roles=FOLLOWER, pause=300)
-    yield Step("burst", roles=LEADER, pause=150)
+    yield Step("burst", roles=LEADER, beats=1.25)
+    yield Step("release", roles=FOLLOWER, beats=2.5)
+    yield Step("burst", roles=LEADER, beats=1.25)
 
 
 class Pattern(NamedTuple):
     steps: Callable[[Random], Iterator[Step]]
     servers: tuple[int, ...]  # the sizes of clusters to choose from
     parts: str  # those that have the steps which it needs
+    is_sign: Callable[[Situation], bool] = lambda situation: True  # of its situation, if the waits do not prove it
+    text: str = ""  # of its situation, in place of the docstring of `steps`
+    is_sign_enough: bool = False  # whether the sign proves the situation even if a step has waited in vain
 
+    def has_reached(self, outcome: Outcome) -> bool:
+        """Return whether a run of the pattern has reached its situation."""
+        return (self.is_sign_enough or not outcome.has_missed_a_state) and any(map(self.is_sign, outcome.situations))
+
+    @property
+    def situation(self) -> str:
+        text = self.text or (self.steps.__doc__ or self.steps.__name__).partition("\n")[0].removesuffix(".")
+        return text if self.text else text[0].lower() + text[1:]
+
+
+def _arrival(kinds: str, min_age: int = -2, *, is_reply: bool = False, **facts: bool) -> Callable[[Situation], bool]:
+    """Return a test for the arrival of a request of one of these kinds, or of its reply, with these facts."""
+
+    def is_sign(seen: Situation) -> bool:
+        if not isinstance(seen, Arrival) or seen.kind not in kinds.split() or seen.age < min_age:
+            return False
+        return seen.is_reply == is_reply and all(getattr(seen, fact) == value for fact, value in facts.items())
+
+    return is_sign
+
+
+_OF_LEADER = "append install"
+_CONFLICT = _arrival(_OF_LEADER, conflicts=True)
+_OVERTAKEN = _arrival(_OF_LEADER, overtaken=True)
+_FORGOTTEN_VOTE = Pattern(forgotten_vote, (3,), "2C 2D", _arrival("vote", 1, after_restart=True))
 
 PATTERNS = (
-    Pattern(late_votes, (3,), "2A 2B 2C 2D"),
-    Pattern(rival_candidates, (3,), "2A 2B 2C 2D"),
-    Pattern(rival_candidates, (3,), "2C 2D"),
+    Pattern(late_votes, (3,), "2A 2B 2C 2D", _arrival("vote", 1, is_reply=True)),
+    Pattern(rival_candidates, (3,), "2A 2B 2C 2D", _arrival("vote", 0)),
+    Pattern(rival_candidates, (3,), "2C 2D", _arrival("vote", 0)),
+    _FORGOTTEN_VOTE,
     Pattern(silent_winner, (3,), "2A 2B 2C 2D"),
-    Pattern(old_leader, (3, 3, 5), "2A 2B 2C 2D 3A 3B"),
-    Pattern(next_leader, (3,), "2A 2B 2C 2D 3A 3B"),
-    Pattern(outdated_leader, (3,), "2A 2B 2C 2D"),
-    Pattern(outdated_candidates, (5,), "2A 2C"),
-    Pattern(server_far_behind, (3,), "2C 2D"),
-    Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B"),
-    *[Pattern(lagging_follower, (3,), "2D 3B")] * 2,
-    Pattern(two_snapshots, (3,), "2D 3B"),
+    Pattern(old_leader, (3, 3, 5), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1)),
+    Pattern(next_leader, (3,), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1, at_leader=True)),
+    Pattern(outdated_leader, (3,), "2A 2B 2C 2D", _arrival(_OF_LEADER, 2)),
+    Pattern(outdated_candidates, (5,), "2A 2C", _arrival("vote", 2)),
+    Pattern(server_far_behind, (3,), "2C 2D", _arrival("vote", is_reply=True, has_newer_term=True)),
+    Pattern(idle_leader, (3, 5), "2B 2C 2D"),
+    Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B", _OVERTAKEN),
+    *[Pattern(lagging_follower, (3,), "2D 3B", _OVERTAKEN)] * 2,
+    Pattern(two_snapshots, (3,), "2D 3B", _arrival("install")),
     *[Pattern(power_cut, (3,), "3A 3B")] * 2,
     Pattern(busy_service, (3,), "2D"),
     Pattern(late_acknowledgement, (3,), "2D"),
-    Pattern(late_entries, (3,), "2D"),
+    Pattern(late_entries, (3,), "2D", _arrival("install", overtaken=True)),
     Pattern(only_a_snapshot, (3,), "2D"),
-    Pattern(refused_snapshot, (3,), "2D"),
-    Pattern(snapshot_over_conflict, (3,), "2D"),
-    Pattern(conflict_after_snapshot, (3,), "2D"),
-    Pattern(snapshot_after_conflict, (3,), "2D"),
-    Pattern(forgotten_term, (3,), "2C 2D"),
-    Pattern(two_lost_leaders, (3,), "2B 2C 2D"),
-    Pattern(conflicting_log, (3,), "2B 2C 2D 3A 3B"),
-    Pattern(figure_8, (5,), "2B 2C 2D"),
+    Pattern(refused_snapshot, (3,), "2D", _arrival("install", 1, is_reply=True, at_leader=True)),
+    Pattern(snapshot_over_conflict, (3,), "2D", _arrival("install", conflicts=True)),
+    Pattern(conflict_after_snapshot, (3,), "2D", _CONFLICT),
+    Pattern(snapshot_after_conflict, (3,), "2D", _CONFLICT),
+    Pattern(forgotten_term, (3,), "2C 2D", _arrival("vote", 1, after_restart=True)),
+    Pattern(two_lost_leaders, (3,), "2B 2C 2D", _CONFLICT),
+    Pattern(conflicting_log, (3,), "2B 2C 2D 3A 3B", _CONFLICT),
+    Pattern(figure_8, (5,), "2B 2C 2D", _CONFLICT),
     Pattern(minority, (4, 5, 5), "2B 2C 2D 3A 3B"),
-    Pattern(returning_leader, (5,), "2B 2C 2D"),
+    Pattern(returning_leader, (5,), "2B 2C 2D", _CONFLICT),
 )
 """A pattern is listed again for the parts in which it has more to find."""
+
+HARM_OF = {"older term": _FORGOTTEN_VOTE}
+"""For a rule of the paper whose purpose is not obvious: a pattern that may show the harm of breaking it."""
 
 
 def patterns_of(part: str) -> list[Pattern]:

@@ -1,14 +1,10 @@
-"""A scenario, and how its steps become lines of a lab test.
+"""Turn the steps of a scenario into lines of a lab test, and execute them.
 
-A step is generated without knowing the state of the cluster: "disconnect the second connected server". `ScenarioRun`
-chooses the server in the running cluster, and executes lines of Python which are later printed unchanged. A step that
-is impossible at its time, such as a restart without a crashed server, has no lines.
+`ScenarioRun` chooses a step's servers in the running cluster, and executes lines of Python which are later printed
+unchanged. A step that is impossible at its time, such as a restart without a crashed server, has no lines.
 
-Servers are counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
-
-Steps that belong together name servers by their roles instead. The step `cast` assigns the roles: the leader gets role
-0, and the others get 1, 2 and so on, in the order of their earlier roles. The roles stay when the leader changes. A set
-of roles is a number with one bit for each.
+A step whose kind begins with `await_` sleeps until the cluster is in a state (labrun.hunt.cluster_view), or until a
+limit that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly.
 """
 
 from __future__ import annotations
@@ -17,10 +13,13 @@ import functools
 import itertools
 import textwrap
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from types import CodeType
 from typing import NamedTuple
 
+from labrun.hunt.cluster_view import Server
+from labrun.hunt.habits import Habits
+from labrun.hunt.situations import Situations
+from labrun.hunt.steps import WAIT, Scenario, Step
 from labrun.parts import is_service_test
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
@@ -31,6 +30,7 @@ MAX_COMMANDS = {"2A": 0, "2B": 25, "2C": 25, "2D": 45, "3A": 0, "3B": 0}
 """The number of commands is limited so that a leader which backs up one entry at each heartbeat passes."""
 
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
+MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
 FINAL_COMMAND = 100  # other commands have greater numbers
 
 CONFIG: dict[str, dict[str, int | bool]] = {"2D": {"snapshot": True}, "3B": {"maxraftstate": 1000}}
@@ -38,36 +38,41 @@ CONFIG: dict[str, dict[str, int | bool]] = {"2D": {"snapshot": True}, "3B": {"ma
 
 CLIENTS = 3  # in lab 3: they use the service during the whole scenario
 
-
-class Step(NamedTuple):
-    """One step of a scenario. `kind` is the name of a method of ScenarioRun."""
-
-    kind: str
-    target: int = 0  # chooses the server, or the sides of a partition
-    commands: int = 1
-    pause: int = 0  # ms after the step
-    roles: int = 0  # the servers for the step, in place of `target`; the senders of messages
-    receivers: int = 0  # the roles that receive these messages
-    method: str = ""  # of these messages; "" for all
+POLL = 20  # ms between two looks at the state for which a step waits
+ELECTION_LIMIT = Step("wait", timeouts=6)
+TIMEOUT_LIMIT = Step("wait", timeouts=2)
+REPLICATION_LIMIT = Step("wait", beats=20)  # a leader may back up by one entry at each heartbeat
+REPLICATION_GUESS = Step("wait", beats=2)  # in place of a wait, if the messages do not show the logs
 
 
-@dataclass(frozen=True)
-class Scenario:
-    part: str
-    servers: int
-    steps: tuple[Step, ...]
+class _Poll(NamedTuple):
+    """One sleep of a step that waits."""
+
+    number: int  # from 1 on
+    state: str
+
+    def __str__(self) -> str:
+        return f"for _ in range({self.number}):  # wait until {self.state}\n    {_sleep(POLL)}"
 
 
 class ScenarioRun:
     """One run of a scenario. With `wait_for_calls`, it pauses before the last check until all Calls have returned."""
 
-    def __init__(self, scenario: Scenario, rules: RuleCheck, *, wait_for_calls: bool) -> None:
+    def __init__(
+        self, scenario: Scenario, habits: Habits, rules: RuleCheck, situations: Situations, *, wait_for_calls: bool
+    ) -> None:
         self.scenario = scenario
         self.lines: list[str] = []  # the executed lines, including the one that failed
         self.steps: list[Step] = []  # the steps that had lines
+        self.timed_steps: list[Step] = []  # the same, with a pause in ms in place of each wait
         self.step_lines = 0  # the number of lines without those that repair and check the cluster
+        self.has_missed_a_state = False  # whether a step has waited in vain
         self.checking = False  # whether the last check has begun
+        self._habits = habits
         self._rules = rules
+        self._view = situations.view
+        self._held_services = situations.held_services
+        self._time_left = MAX_STEP_TIME
         self._wait_for_calls = wait_for_calls
         self._crashed: set[int] = set()
         self._disconnected: set[int] = set()
@@ -82,26 +87,20 @@ class ScenarioRun:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
         with make_config(self.scenario.servers, **CONFIG.get(self.scenario.part, {})) as cfg:
             for line in self._all_lines():
-                self.lines.append(line)
-                exec(_compiled(line), {"cfg": cfg})
-                if self._rules.broken:
+                if isinstance(line, _Poll) and line.number > 1:
+                    self.lines.pop()
+                self.lines.append(str(line))
+                exec(_compiled(_sleep(POLL) if isinstance(line, _Poll) else line), {"cfg": cfg})
+                if self._rules.broken:  # this also brings the view up to date
                     return
 
-    def _all_lines(self) -> Iterator[str]:
+    def _all_lines(self) -> Iterator[str | _Poll]:
         of_service = is_service_test(self.scenario.part)
         if of_service:
             yield f"cfg.start_clients({CLIENTS})"
         for step in self.scenario.steps:
-            lines = getattr(self, step.kind)(step)
-            if step.pause:
-                lines = itertools.chain(lines, [f"cfg.sleep({step.pause / 1000:g})"])
-            if step.kind == "cast":  # it has an effect even without lines
-                self.steps.append(step)
-            for number, line in enumerate(lines):
-                if number == 0 and step.kind != "cast":
-                    self.steps.append(step)
-                self.step_lines += 1
-                yield line
+            if self._time_left > 0:
+                yield from self._lines_of(step)
         yield from self._repair()
         if of_service:
             if any(step.kind.startswith("hold") for step in self.steps):
@@ -116,8 +115,30 @@ class ScenarioRun:
         if self.scenario.part != "2A":
             yield f"cfg.one({FINAL_COMMAND}, {self.scenario.servers}, True)"
 
+    def _lines_of(self, step: Step) -> Iterator[str | _Poll]:
+        """Yield the lines of a step and of its pause, and keep the step if it has an effect."""
+        lines = getattr(self, step.kind)(step)
+        first = list(itertools.islice(lines, 1))
+        if first or step.has_pause or step.kind == "cast":
+            self.steps.append(step)
+            if step.kind == "cast" or (first and not isinstance(first[0], _Poll)):
+                self.timed_steps.append(step.with_pause_of(WAIT))
+        for line in itertools.chain(first, lines, self._pause(step)):
+            self.step_lines += not isinstance(line, _Poll) or line.number == 1
+            yield line
+
+    def _pause(self, step: Step) -> Iterator[str]:
+        if (pause := min(self._habits.pause_of(step), self._time_left)) > 0:
+            self._count_time(pause)
+            yield _sleep(pause)
+
+    def _count_time(self, ms: int) -> None:
+        self._time_left -= ms
+        last = self.timed_steps.pop() if self.timed_steps else WAIT
+        self.timed_steps.append(last._replace(pause=last.pause + ms))
+
     def _repair(self) -> Iterator[str]:
-        step = Step("wait")
+        step = WAIT
         yield from self.calm(step)
         yield from _each(self._crashed, "cfg.start1({0})\ncfg.connect({0})")
         yield from self.join_all(step)
@@ -132,8 +153,7 @@ class ScenarioRun:
 
     def _order(self, among: Iterable[int]) -> list[int]:
         """The servers in the order in which `target` counts them: the leader first."""
-        leader = self._rules.monitor.leader
-        return sorted(among, key=lambda i: (i != leader, i))
+        return sorted(among, key=lambda i: (i != self._view.leader, i))
 
     def _servers(self, roles: int) -> list[int]:
         return sorted(server for role, server in enumerate(self._cast) if roles >> role & 1)
@@ -146,12 +166,74 @@ class ScenarioRun:
 
     def cast(self, step: Step) -> Iterator[str]:
         """Assign the roles."""
-        self._cast.sort(key=lambda i: i != self._rules.monitor.leader)
+        self._cast.sort(key=lambda i: i != self._view.leader)
         yield from ()
 
     def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
         yield from ()
+
+    def await_leader(self, step: Step) -> Iterator[_Poll]:
+        """Wait until a connected server leads the newest term: one with the step's roles, or any."""
+        yield from self._await_leader(step, "there is a leader", 1)
+
+    def await_election(self, step: Step) -> Iterator[_Poll]:
+        """Wait until a server wins another election: one with the step's roles, or any."""
+        yield from self._await_leader(step, "there is a new leader", self._view.elections + 1)
+
+    def _await_leader(self, step: Step, state: str, elections: int) -> Iterator[_Poll]:
+        view, wanted = self._view, self._live - self._disconnected
+        if step.roles:
+            wanted &= set(self._servers(step.roles))
+            state = f"server {' or '.join(map(str, sorted(wanted)))} leads"
+
+        def is_reached() -> bool:
+            return view.elections >= elections and view.leader in wanted and view.servers[view.leader].leads
+
+        yield from self._await(state, is_reached, ELECTION_LIMIT if wanted else WAIT)
+
+    def await_timeout(self, step: Step) -> Iterator[_Poll]:
+        """Wait until each of the step's servers starts another election, unless it leads."""
+        servers = self._view.servers
+        before = {i: servers[i].timeouts for i in self._choose(step, self._live) if not servers[i].leads}
+        state = f"the election timer expires on {_named(before)}"
+        yield from self._await(state, lambda: all(servers[i].timeouts > n for i, n in before.items()), TIMEOUT_LIMIT)
+
+    def await_entry(self, step: Step) -> Iterator[_Poll]:
+        """Wait until the step's servers have the leader's entry at the step's index, or else its last entry."""
+        log = self._leaders_log()[: step.at or None]
+        yield from self._await_log(step, f"entry {len(log)} is on", lambda server: server.log[: len(log)] == log)
+
+    def await_snapshot(self, step: Step) -> Iterator[_Poll]:
+        """Wait until a snapshot up to the step's index, or else any snapshot, has reached the step's servers."""
+        yield from self._await_log(step, "a snapshot reaches", lambda server: server.offered >= max(1, step.at))
+
+    def await_applied(self, step: Step) -> Iterator[_Poll]:
+        """Wait until the services of the step's servers have received the step's index, or the leader's last one."""
+        index = step.at or len(self._leaders_log())
+        yield from self._await_each(step, f"entry {index} is applied on", lambda server: server.applied >= index)
+
+    def _await_log(self, step: Step, state: str, has_it: Callable[[Server], bool]) -> Iterator[_Poll]:
+        yield from self._await_each(
+            step, state, has_it, REPLICATION_LIMIT if self._view.knows_logs else REPLICATION_GUESS
+        )
+
+    def _await_each(
+        self, step: Step, state: str, has_it: Callable[[Server], bool], limit: Step = REPLICATION_LIMIT
+    ) -> Iterator[_Poll]:
+        chosen, servers = self._choose(step, self._live - self._disconnected), self._view.servers
+        yield from self._await(f"{state} {_named(chosen)}", lambda: all(has_it(servers[i]) for i in chosen), limit)
+
+    def _await(self, state: str, is_reached: Callable[[], bool], limit: Step) -> Iterator[_Poll]:
+        for number in range(1, min(self._habits.pause_of(limit), self._time_left) // POLL + 1):
+            if is_reached():
+                return
+            self._count_time(POLL)
+            yield _Poll(number, state)
+        self.has_missed_a_state |= not is_reached()
+
+    def _leaders_log(self) -> tuple[int, ...]:
+        return () if self._view.leader is None else self._view.servers[self._view.leader].log
 
     def look(self, step: Step) -> Iterator[str]:
         """Call GetState of all servers, because the paper's rules check the answers."""
@@ -210,8 +292,14 @@ class ScenarioRun:
         senders, receivers = self._servers(step.roles), self._servers(step.receivers)
         if senders and receivers and len({*senders, *receivers}) > 1:
             self._is_holding = self._has_held = True
-            method = f', "{step.method}"' if step.method else ""
-            yield f"cfg.delays.{step.kind}({senders}, {receivers}{method})"
+            for name in self._habits.names_of(step.method):
+                method = f', "{name}"' if name else ""
+                yield f"cfg.delays.{step.kind}({senders}, {receivers}{method})"
+
+    def hold_service(self, step: Step) -> Iterator[str]:
+        for i in self._choose(step, self._live):
+            self._has_held, self._held_services[i] = True, step.at
+            yield f"cfg.delays.hold_service({i}, {step.at})"
 
     def stop_holding(self, step: Step) -> Iterator[str]:
         if self._is_holding:
@@ -222,11 +310,14 @@ class ScenarioRun:
         """Let the held messages arrive: those from the step's roles, or all."""
         if self._has_held:
             self._has_held = self._is_holding or bool(step.roles)
+            for i in self._servers(step.roles) if step.roles else self._cast:
+                self._held_services.pop(i, None)
             yield f"cfg.delays.release({self._servers(step.roles) if step.roles else ''})"
 
     def lose(self, step: Step) -> Iterator[str]:
         if self._has_held:
             self._has_held = self._is_holding
+            self._held_services.clear()
             yield "cfg.delays.lose()"
 
     def slow(self, step: Step) -> Iterator[str]:
@@ -237,6 +328,11 @@ class ScenarioRun:
         """Send commands to one server."""
         for i in self._choose(step, self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})", step.commands)
+
+    def fill(self, step: Step) -> Iterator[str]:
+        """Send commands to one server, so that its log ends at the step's index."""
+        for i in self._choose(step, self._live):
+            yield from self._start(f"cfg.rafts[{i}].Start({{}})", step.at - len(self._view.servers[i].log))
 
     def burst_everywhere(self, step: Step) -> Iterator[str]:
         """Send commands to each server. Only the leader accepts them."""
@@ -275,6 +371,15 @@ class ScenarioRun:
         for i in self._choose(step, self._live):
             self._disconnected.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
+
+
+def _sleep(ms: int) -> str:
+    return f"cfg.sleep({ms / 1000:g})"
+
+
+def _named(servers: Iterable[int]) -> str:
+    numbers = list(map(str, servers))
+    return f"server{'s' * (len(numbers) > 1)} {', '.join(numbers)}"
 
 
 def _each(servers: Iterable[int], line: str) -> Iterator[str]:

@@ -2,26 +2,37 @@
 
 A hunt counts the situations that its scenarios bring about. Some of the next scenarios are variants of one that has
 shown a rare situation, so the hunt spends its time where it has seen least.
+
+Shrinking first replaces the waits of a scenario by pauses of the same length, which are shorter to read.
 """
 
 from __future__ import annotations
 
+import itertools
+import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
 from random import Random
 
 from labrun.command_line.options import Amount
+from labrun.hunt.boundaries import boundaries_of
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import generate, pattern_scenarios, smaller, vary
-from labrun.hunt.scenario import Scenario
+from labrun.hunt.generate import from_pattern, generate, smaller, vary
+from labrun.hunt.patterns import HARM_OF, patterns_of
+from labrun.hunt.rounds import Rounds, Tries
 from labrun.hunt.situations import Situation
+from labrun.hunt.steps import Scenario
 from labrun.trials.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
+MAX_SHRINK_TIME = 30.0  # s
+MAX_OVERTIME = 5.0  # s by which shrinking may exceed the time of a hunt
+HARM_TRIES = 8  # runs of a pattern that may show the harm of a broken rule
 SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round, five in the second
 PATTERN_SHARE, VARIANT_SHARE = 0.45, 0.3  # of the scenarios; the others are random steps
+BOUNDARY_SHARE = 0.3  # of the scenarios in a part with boundaries; the shares above divide the rest
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -34,6 +45,8 @@ class Found:
     first: Outcome  # before shrinking
     cpu: float  # seconds of processor time until the failure
     runs: int = 0  # for shrinking
+    origin: str = ""  # the message of the scenario that failed, if `first` is another one that shows the harm
+    is_out_of_time: bool = False  # whether the time limit has ended shrinking
 
 
 @dataclass
@@ -54,10 +67,18 @@ class Hunt:
     cpu_began: float = field(default_factory=time.process_time)
     _seen: Counter[Situation] = field(default_factory=Counter, init=False)  # in how many scenarios
     _examples: dict[Situation, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
-    _patterns: Iterator[Scenario] = field(init=False)
+    _patterns: Rounds = field(init=False)
+    _boundaries: Rounds = field(init=False)
 
     def __post_init__(self) -> None:
-        self._patterns = pattern_scenarios(Random(f"{self.seed}:{self.target.test}:patterns"), self.target.part)
+        part, name = self.target.part, f"{self.seed}:{self.target.test}"
+        self._patterns = Rounds(Random(f"{name}:patterns"), part, patterns_of(part), plain_rounds=1)
+        self._boundaries = Rounds(Random(f"{name}:boundaries"), part, boundaries_of(part), plain_rounds=3)
+
+    @property
+    def coverage(self) -> dict[str, Tries]:
+        """For the situation of each pattern and boundary: how often it was tried, and whether it was reached."""
+        return self._patterns.tries | self._boundaries.tries
 
     @property
     def seconds(self) -> float:
@@ -87,6 +108,8 @@ class Hunt:
         try:
             while self.left > 0 and not self.found:
                 self.try_next()
+            if self.found:
+                self._show_harm(self.found)
             if found := self.found or self.warned:
                 self._shrink(found)
         except KeyboardInterrupt:
@@ -116,16 +139,22 @@ class Hunt:
         """Generate the next scenario, and run it."""
         number = self.scenarios + 1
         rng = Random(f"{self.seed}:{self.target.test}:story {number}")
-        self.try_scenario(self._draw(rng), rng.randrange(MAX_SEED), number)
+        rounds = self._choose_rounds(rng)
+        self.try_scenario(rounds.draw() if rounds else self._draw(rng), rng.randrange(MAX_SEED), number)
+        if rounds and self.last:
+            rounds.note(self.last)
         self.scenarios = number
         self.search_time = self.seconds
         self.progress(self)
 
+    def _choose_rounds(self, rng: Random) -> Rounds | None:
+        if self._boundaries.tries and rng.random() < BOUNDARY_SHARE:
+            return self._boundaries
+        return self._patterns if rng.random() < PATTERN_SHARE else None
+
     def _draw(self, rng: Random) -> Scenario:
-        choice = rng.random()
-        if choice < PATTERN_SHARE:
-            return next(self._patterns)
-        if choice >= PATTERN_SHARE + VARIANT_SHARE or not self._seen:
+        """Return random steps, or a variant of a scenario with a rare situation."""
+        if rng.uniform(PATTERN_SHARE, 1) >= PATTERN_SHARE + VARIANT_SHARE or not self._seen:
             return generate(rng, self.target.part)
         (situation,) = rng.choices(list(self._seen), [1 / count**2 for count in self._seen.values()])
         return vary(rng, self._examples[situation])
@@ -134,20 +163,36 @@ class Hunt:
         with paused_garbage_collector():
             return execute(self.target, scenario, seed)
 
+    def _show_harm(self, found: Found) -> None:
+        """Replace a broken rule by a worse one that follows from it, such as a forgotten term by two votes."""
+        assert found.first.kind is not None
+        pattern = HARM_OF.get(found.first.kind[1])
+        if pattern is None or self.target.part not in pattern.parts:
+            return
+        for seed in range(HARM_TRIES):
+            outcome = self._run(from_pattern(Random(seed), pattern, self.target.part), seed)
+            if outcome.kind and outcome.kind[0] == "paper" and outcome.kind != found.first.kind:
+                found.origin, found.first, found.outcome = found.first.message, outcome, outcome
+                return
+
     def _shrink(self, found: Found) -> None:
+        deadline = min(self.seconds + MAX_SHRINK_TIME, (self.amount.seconds or math.inf) + MAX_OVERTIME)
         tried: set[tuple[Scenario, int]] = set()
         for seeds in SEEDS_TRIED:
-            while self._shrink_once(found, seeds, tried):
+            while self._shrink_once(found, seeds, tried, deadline):
                 pass
 
-    def _shrink_once(self, found: Found, seeds: int, tried: set[tuple[Scenario, int]]) -> bool:
+    def _shrink_once(self, found: Found, seeds: int, tried: set[tuple[Scenario, int]], deadline: float) -> bool:
         """Replace the scenario by a smaller one that ends in the same way. Return False if there is none."""
-        seed = found.outcome.seed
-        for scenario in smaller(found.outcome.scenario):
+        seed, current = found.outcome.seed, found.outcome.scenario
+        has_waits = any(step.kind.startswith("await_") for step in current.steps)
+        timed = [replace(current, steps=found.outcome.timed_steps)] if has_waits else []
+        for scenario in itertools.chain(timed, smaller(current)):
             for candidate in ((scenario, seed + k) for k in range(seeds)):
                 if candidate in tried:
                     continue
-                if found.runs >= MOST_RUNS:
+                found.is_out_of_time = self.seconds >= deadline
+                if found.runs >= MOST_RUNS or found.is_out_of_time:
                     return False
                 tried.add(candidate)
                 found.runs += 1
@@ -167,6 +212,6 @@ def _size(outcome: Outcome) -> tuple[int, ...]:
         sum(line.count("\n") + 1 for line in outcome.lines),
         len(scenario.steps),
         sum(step.kind != "wait" for step in scenario.steps),
-        sum(step.pause for step in scenario.steps),
+        sum(step.pause for step in outcome.timed_steps),
         sum(step.target + step.commands for step in scenario.steps),
     )

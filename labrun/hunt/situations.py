@@ -1,20 +1,25 @@
 """The situations that a scenario brings about, such as "a snapshot arrives after its receiver's restart".
 
 A situation describes the moment in which a request or a reply arrives, by a few facts that decide what a correct server
-must do. Situations only guide the search, so they may be inexact.
+must do. Situations guide the search, and show whether a pattern has done its job. They may be inexact.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import Literal, NamedTuple
 
+from labrun.hunt.cluster_view import Call, ClusterView, agreed_length
 from labwatch import journal as j
-from labwatch.message_fields import Fields, Message, kind_of
+from labwatch.message_fields import Vocabulary
+from raft._harness.delays import MAX_SERVICE_HOLD
+from raft.config import SnapShotInterval
 
 
-class Situation(NamedTuple):
+class Arrival(NamedTuple):
+    """A message arrives."""
+
     kind: str  # of the request: a key of labwatch.message_fields.FIGURE
     is_reply: bool
     age: int  # by how many terms the request is older than the server that gets the message: from -2 to 2
@@ -22,63 +27,103 @@ class Situation(NamedTuple):
     after_restart: bool = False  # whether it was restarted while the request was on its way
     overtaken: bool = False  # whether a later request on the same connection has arrived before
     is_applied: bool = False  # whether the server has applied entries beyond those of the request
+    conflicts: bool = False  # whether the server has entries that conflict with the log of the request's leader
+    has_newer_term: bool = False  # whether a reply has a newer term than the server
+
+
+Position = Literal["log end", "PrevLogIndex", "nextIndex", "applier", "lagging applier"]
+
+
+class Boundary(NamedTuple):
+    """A request of a leader arrives while a position is next to a snapshot's index.
+
+    log end           the follower's last index, compared with the snapshot that arrives
+    PrevLogIndex      compared with the follower's snapshot
+    nextIndex         the first index that the follower needs, compared with the leader's snapshot
+    applier           the last index on the follower's applyCh, compared with the snapshot that arrives
+    lagging applier   the same index, compared with the service's own snapshots, when a later snapshot arrives
+    """
+
+    position: Position
+    offset: int  # -1, 0 or 1: just before the snapshot's index, at it, or just after it
+    conflicts: bool = False  # whether the follower has conflicting entries
+    is_installed: bool = False  # for nextIndex: whether the leader got its snapshot from another leader
+    is_busy: bool = False  # for the appliers: whether the service is busy with that index
+
+    def __str__(self) -> str:
+        where = ("at", "just after", "just before")[self.offset]
+        leaders = "a snapshot that the leader has installed" if self.is_installed else "the leader's own snapshot"
+        busy = "is busy with" if self.is_busy else "has applied"
+        text = {
+            "log end": f"a snapshot reaches a follower whose log ends {where} its index",
+            "PrevLogIndex": f"PrevLogIndex is {where} the index of the follower's snapshot",
+            "nextIndex": f"nextIndex is {where} the index of {leaders}",
+            "applier": f"a snapshot reaches a follower whose service {busy} the entry {where} its index",
+            "lagging applier": f"a snapshot reaches a follower whose service {busy} the entry {where} an earlier one",
+        }[self.position]
+        return f"{text}, and the follower has conflicting entries" if self.conflicts else text
+
+
+Situation = Arrival | Boundary
 
 
 class Situations:
     """A listener for a journal. `seen` has the situations in the order of their first occurrence."""
 
-    KINDS = (j.Start, j.Sent, j.Began, j.Delivered, j.Applied)
-
-    def __init__(self) -> None:
+    def __init__(self, vocabulary: Vocabulary) -> None:
+        self.view = ClusterView(vocabulary)
         self.seen: dict[Situation, None] = {}
-        self._fields: dict[tuple[type, str], Fields] = {}
-        self._calls: dict[int, tuple[j.Sent, str, Message]] = {}  # by number: the request, its kind and its args
+        self.held_services: dict[int, int] = {}  # by server: the index at which the scenario holds its service
         self._newest_call: dict[tuple[int, int], int] = defaultdict(int)  # by sender and receiver
-        # By server:
-        self._terms: dict[int, int] = defaultdict(int)
-        self._leads: dict[int, bool] = defaultdict(bool)
-        self._started: dict[int, int] = defaultdict(int)  # the number of the event
-        self._applied: dict[int, int] = defaultdict(int)
 
     def see(self, events: Iterable[j.Event]) -> None:
+        view = self.view
         for e in events:
-            if type(e) is j.Sent:
-                self._see_sent(e)
-            elif type(e) is j.Began and e.call in self._calls:
-                self._see_request(*self._calls[e.call])
-            elif type(e) is j.Delivered and e.call in self._calls:
-                _, kind, args = self._calls.pop(e.call)
-                self.seen[Situation(kind, True, self._age(args, e.server), self._leads[e.server])] = None
-            elif type(e) is j.Applied and type(e.index) is int:
-                self._applied[e.server] = e.index
-            elif type(e) is j.Start:
-                self._started[e.server], self._leads[e.server] = e.number, False
+            if type(e) is j.Began and e.call in view.calls:
+                self._see_request(view.calls[e.call], e)
+            elif type(e) is j.Delivered and e.call in view.calls:
+                self._see_reply(view.calls[e.call], e)
+            view.see(e)
 
-    def _see_sent(self, e: j.Sent) -> None:
-        key = e.request.args_type, kind_of(e.request.method)
-        if key not in self._fields:
-            self._fields[key] = Fields(*key)
-        args = self._fields[key].read(e.request.args)
-        self._calls[e.call] = e, key[1], args
-        if (args.term or 0) >= self._terms[e.server]:
-            self._terms[e.server], self._leads[e.server] = args.term or 0, key[1] in ("append", "install")
-
-    def _see_request(self, sent: j.Sent, kind: str, args: Message) -> None:
-        server, connection = sent.to, (sent.server, sent.to)
-        index = args.last if kind == "append" else args.lastincludedindex
-        situation = Situation(
-            kind,
+    def _see_request(self, call: Call, e: j.Began) -> None:
+        server, connection = self.view.servers[e.server], (call.sent.server, e.server)
+        agreed = agreed_length(server.log, call.log)
+        arrival = Arrival(
+            call.kind,
             False,
-            self._age(args, server),
-            self._leads[server],
-            after_restart=self._started[server] > sent.number,
-            overtaken=self._newest_call[connection] > sent.call,
-            is_applied=index is not None and self._applied[server] > index,
+            self._age(call, e.server),
+            server.leads,
+            after_restart=server.started > call.sent.number,
+            overtaken=self._newest_call[connection] > e.call,
+            is_applied=call.last is not None and server.applied > call.last,
+            conflicts=call.last is not None and agreed < min(len(server.log), len(call.log)),
         )
-        self.seen[situation] = None
-        self._newest_call[connection] = max(self._newest_call[connection], sent.call)
-        if situation.age < 0:
-            self._terms[server], self._leads[server] = args.term or 0, False
+        self.seen[arrival] = None
+        self._newest_call[connection] = max(self._newest_call[connection], e.call)
+        if call.last is not None and arrival.age <= 0 and (call.snapshot or server.snapshot):
+            for boundary in self._boundaries(call, e, agreed, conflicts=arrival.conflicts):
+                if abs(boundary.offset) <= 1:
+                    self.seen[boundary] = None
 
-    def _age(self, args: Message, server: int) -> int:
-        return max(-2, min(2, self._terms[server] - (args.term or 0)))
+    def _boundaries(self, call: Call, e: j.Began, agreed: int, *, conflicts: bool) -> Iterator[Boundary]:
+        """Compare all positions with their snapshots, at any distance."""
+        server = self.view.servers[e.server]
+        if call.snapshot:
+            yield Boundary("nextIndex", agreed + 1 - call.snapshot, conflicts, call.is_installed)
+        if server.snapshot and call.args.prevlogindex is not None:
+            yield Boundary("PrevLogIndex", call.args.prevlogindex - server.snapshot, conflicts)
+        if index := call.args.lastincludedindex:
+            is_held = self.held_services.get(e.server) == server.applied
+            is_busy = is_held and e.time < server.applied_at + MAX_SERVICE_HOLD
+            yield Boundary("log end", len(server.log) - index, conflicts)
+            yield Boundary("applier", server.applied - index, is_busy=is_busy)
+            if is_busy:
+                yield Boundary("lagging applier", server.applied - (index - SnapShotInterval), is_busy=True)
+
+    def _see_reply(self, call: Call, e: j.Delivered) -> None:
+        server = self.view.servers[e.server]
+        is_newer = (self.view.reply_of(call, e.reply).term or 0) > server.term
+        self.seen[Arrival(call.kind, True, self._age(call, e.server), server.leads, has_newer_term=is_newer)] = None
+
+    def _age(self, call: Call, server: int) -> int:
+        return max(-2, min(2, self.view.servers[server].term - (call.args.term or 0)))

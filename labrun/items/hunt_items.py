@@ -24,8 +24,10 @@ from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Outcome, Target
-from labrun.hunt.scenario import Scenario, Step, as_test
+from labrun.hunt.habits import Habits
+from labrun.hunt.scenario import as_test
 from labrun.hunt.search import Found, Hunt
+from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.item_runner import ItemRunner
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
@@ -54,6 +56,10 @@ class HuntFailure(Exception):
                 f"in scenario {found.number}, after {found.cpu:.1f} s of processor time; "
                 f"shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
             )
+            if found.is_out_of_time:
+                where += ", until the time for shrinking was over"
+        if found.origin:
+            where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
         raised = "".join(f"\n  {line}" for line in stack)
         super().__init__(f"{found.outcome.message}{raised}\n\n{where}")
         assert found.outcome.kind is not None
@@ -101,7 +107,7 @@ class HuntRunner(ItemRunner):
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self._error: Exception | None = None  # of `execution`
         self._progress_time = 0.0  # when progress was last shown
-        self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed)
+        self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=Habits())
 
     def run(self) -> None:
         self.print_line(f"Hunt ({self.node.part}): {ALL_PARTS[self.node.part]} ...")
@@ -123,8 +129,24 @@ class HuntRunner(ItemRunner):
             self._save(found)
             self._repeat_with_journal(found.outcome)
             raise HuntFailure(found, self._stack_of_error())
+        self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
+
+    def _show_coverage(self) -> None:
+        """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
+        coverage, habits = self.hunt.coverage, self._target.habits
+        reached = sum(tries.is_reached for tries in coverage.values())
+        untried = sum(not tries.count for tries in coverage.values())
+        self.print_line(
+            f"  pauses scaled to heartbeats every {1000 * habits.beat:.0f} ms "
+            f"and election timeouts of up to about {habits.timeout:.1f} s"
+        )
+        rest = f"; hunt longer to try {untried} more" if untried else ""
+        self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
+        for situation, tries in coverage.items():
+            if tries.count and not tries.is_reached:
+                self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
 
     def _repeat_with_journal(self, outcome: Outcome) -> None:
         self.execution = self._target.trial(
@@ -226,5 +248,7 @@ class HuntRunner(ItemRunner):
         if found:
             s = replace(s, hunt=Amount(scenarios=max(1, found.number)))
             record = record.changed(story=self._as_test(found.outcome))
+        elif self.hunt.scenarios:
+            record = record.changed(unchecked=tuple(map(shown, self._target.habits.unchecked)))
         repeat = repeat_command(self.item.config, s, self.node, self.item.path)
         return record.changed(seed=self.hunt.seed, repeat=repeat)

@@ -2,6 +2,7 @@
 
     cfg.delays.hold_requests([0], [1, 2], "InstallSnapshot")   # from server 0 to servers 1 and 2
     cfg.delays.hold_replies([1], [0])                          # from server 1 to server 0, of any method
+    cfg.delays.hold_service(2, 9)                              # server 2's service stops at index 9
     cfg.delays.stop_holding()                                  # later messages overtake the held ones
     cfg.delays.release()                                       # the held messages arrive, in any order
 
@@ -22,6 +23,7 @@ import labrpc
 __tracebackhide__ = True
 
 SLOW_SERVICE = 0.05  # s for each message
+MAX_SERVICE_HOLD = 0.8  # s; after a second, labwatch warns of a snapshot that is not applied
 
 
 @dataclass(frozen=True)
@@ -36,7 +38,7 @@ class _Hold:
 
 @dataclass(eq=False)
 class _Held:
-    """A message that waits for its release."""
+    """A message or a service that waits for its release."""
 
     sender: int
     gate: labrpc.Gate = field(default_factory=labrpc.Gate)
@@ -55,7 +57,8 @@ class Delays:
         self._endnames = endnames
         self._note = note
         self._slow: frozenset[int] = frozenset()
-        self._mu = threading.Lock()  # guards the next two lists
+        self._mu = threading.Lock()  # guards the next three
+        self._service_holds: dict[int, int] = {}  # by server: the index
         self._holds: list[_Hold] = []
         self._held: list[_Held] = []
 
@@ -66,6 +69,15 @@ class Delays:
     def hold_replies(self, senders: Collection[int], receivers: Collection[int], method: str = "") -> None:
         """Hold the replies that these senders send to these receivers from now on: all, or those of one method."""
         self._add(_Hold(True, senders, receivers, method))
+
+    def hold_service(self, server: int, index: int) -> None:
+        """Stop a server's service when it has received the entry at `index`, before it calls Snapshot (part 2D).
+
+        The service continues at `release` or `lose`, or after 0.8 s.
+        """
+        self._note(f"hold the service of {server} at index {index}", "hold")
+        with self._mu:
+            self._service_holds[server] = index
 
     def stop_holding(self) -> None:
         """Let new messages pass. Held ones stay held."""
@@ -88,15 +100,21 @@ class Delays:
         self._note(f"slow services {sorted(servers)}")
         self._slow = frozenset(servers)
 
-    def pause_service(self, server: int) -> None:
-        """Pause if the service of a server is slow. The service calls this after it has received a message."""
+    def pause_service(self, server: int, index: int = 0) -> None:
+        """Pause a slow or held service. The service calls this after each message, with the index that it expects."""
         if server in self._slow:
             time.sleep(SLOW_SERVICE)
+        if self._service_holds.get(server) == index:
+            with self._mu:
+                if self._service_holds.pop(server, None) is None:
+                    return
+                self._held.append(held := _Held(server))
+            held.gate.wait(1000 * MAX_SERVICE_HOLD)
 
     def close(self) -> None:
         """End all delays, for clean-up."""
         self._slow = frozenset()
-        if self._net.detain is not None:
+        if self._net.detain is not None or self._service_holds or self._held:
             with self._mu:
                 self._holds.clear()
             self._end_holds(None, arrive=False)
@@ -112,6 +130,8 @@ class Delays:
         with self._mu:
             ended = [held for held in self._held if senders is None or held.sender in senders]
             self._held = [held for held in self._held if held not in ended]
+            for server in list(self._service_holds) if senders is None else senders:
+                self._service_holds.pop(server, None)
         for held in ended:
             held.arrives = arrive
             held.gate.open()

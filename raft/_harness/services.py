@@ -47,7 +47,8 @@ class Services:
         observer: Observer,
     ) -> None:
         self.max_index = 0  # the highest index that any server has applied
-        self.pause: Callable[[int], None] = lambda server: None  # called after each message, to slow a service down
+        # Called after each message with the server and the index that its service expects, to slow the service down.
+        self.pause: Callable[[int, int], None] = lambda server, index: None
         self._snapshot_interval = snapshot_interval
         self._fail = fail
         self._note = note
@@ -77,7 +78,7 @@ class Services:
         """
         interval = self._snapshot_interval
         while (m := self._receive(i, incarnation, applyCh)) is not None:
-            self.pause(i)
+            self.pause(i, service.last_applied + 1)
             error = ""
             if interval is None:
                 if m.CommandValid:

@@ -173,7 +173,7 @@ def older_snapshot_saved(trial: TrialIndex) -> Iterator[str]:
     """A server replaced its saved snapshot by an older one. A snapshot is recognised by its size, if that is unique."""
     indices: dict[int, set[int]] = defaultdict(set)  # by size
     for known in trial.servers.values():
-        for snapshot in known.snapshots:
+        for snapshot in known.made_snapshots:  # on applyCh, a snapshot may have a wrong index
             indices[snapshot.size].add(snapshot.index)
     index_of = {size: index for size, (index, *others) in indices.items() if not others}
     for server, known in sorted(trial.servers.items()):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import itertools
 import json
 import weakref
 import zlib
@@ -18,12 +17,15 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.command_line.options import Amount
 from labrun.hunt import search
+from labrun.hunt.boundaries import boundaries_of
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import KINDS, from_pattern, generate, pattern_scenarios, smaller
-from labrun.hunt.patterns import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Pattern, busy_service, patterns_of
-from labrun.hunt.scenario import MAX_COMMANDS, Scenario, Step
+from labrun.hunt.generate import KINDS, from_pattern, generate, smaller
+from labrun.hunt.patterns import Pattern, busy_service, patterns_of
+from labrun.hunt.rounds import Rounds
+from labrun.hunt.scenario import MAX_COMMANDS
 from labrun.hunt.search import Hunt
-from labrun.hunt.situations import Situation
+from labrun.hunt.situations import Arrival
+from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
 from labrun.parts import PARTS
 from labrun.solution import locate
 from labrun.solution.service import find_service
@@ -200,9 +202,7 @@ TWO_THREADS_PUT = """
 
 def test_busy_service_shows_a_snapshot_that_overtakes_entries_on_applych(lab: Lab) -> None:
     raft = target("2D", lab.variant(TWO_THREADS_PUT))
-    scenarios = (
-        Scenario("2D", 3, (Step("cast", pause=1000), Step("cast"), *busy_service(Random(k)))) for k in range(20)
-    )
+    scenarios = (from_pattern(Random(k), Pattern(busy_service, (3,), "2D"), "2D") for k in range(20))
     assert any("apply out of order" in execute(raft, scenario, 1).message for scenario in scenarios)
 
 
@@ -276,9 +276,10 @@ def test_correct_raft_passes_generated_scenarios(part: str) -> None:
 @pytest.mark.parametrize("raft", CORRECT, ids=lambda path: path.stem)
 def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
     part = {"joins_its_rounds": "2A", "group_commit": "2C"}.get(raft.stem, "2D")  # the last one that it implements
-    for seed, pattern in enumerate(patterns_of(part)):
-        outcome = execute(target(part, raft), from_pattern(Random(seed), pattern, part), seed)
-        assert (outcome.message, outcome.warnings) == ("", {}), pattern.steps.__name__
+    solution = target(part, raft)
+    for seed, pattern in enumerate(patterns_of(part) + boundaries_of(part)):
+        outcome = execute(solution, from_pattern(Random(seed), pattern, part), seed)
+        assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
 
 
 WAITS = """
@@ -308,7 +309,8 @@ def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     (tmp_path / "_plain.py").write_text((BROKEN / "_plain.py").read_text())
     (tmp_path / "raft.py").write_text(WAITS)
     scenario = Scenario("2A", 3, (Step("cut"), Step("cut"), Step("cut", pause=1000)))  # so that all are candidates
-    outcomes = [execute(target("2A", tmp_path / "raft.py"), scenario, seed) for seed in range(20)]
+    waits = target("2A", tmp_path / "raft.py")
+    outcomes = [execute(waits, scenario, seed) for seed in range(20)]
     assert {outcome.kind for outcome in outcomes} == {None}
     assert any(outcome.waited_for_calls for outcome in outcomes), "none of them needed the time"
 
@@ -316,9 +318,10 @@ def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
 @pytest.mark.parametrize("part", PARTS)
 def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
     drawn = [generate(Random(seed), part) for seed in range(300)]
-    drawn += itertools.islice(pattern_scenarios(Random(0), part), 100)
+    assert {step.kind for scenario in drawn for step in scenario.steps} == set(KINDS[part])
+    drawn += [from_pattern(Random(0), pattern, part) for pattern in patterns_of(part) + boundaries_of(part)]
     kinds = {step.kind for scenario in drawn for step in scenario.steps}
-    assert kinds == set(KINDS[part])
+    assert ("hold_service" in kinds, "await_applied" in kinds) == (part == "2D", part != "2A")
     assert ("crash" in kinds, "burst" in kinds) == (part in ("2C", "2D"), part != "2A")
     assert {scenario.servers for scenario in drawn} == {3, 4, 5, 7}
     assert max(len(scenario.steps) for scenario in drawn) <= 81
@@ -339,11 +342,10 @@ def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
         assert lines[3:5] == [lines[1].replace("disconnect", "connect"), "cfg.sleep(0.001)"]
 
 
-def test_first_round_contains_each_pattern_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_first_round_contains_each_pattern_unchanged() -> None:
     patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), "2A") for ms in range(20)]
-    monkeypatch.setattr("labrun.hunt.patterns.PATTERNS", patterns)
-    drawn = itertools.islice(pattern_scenarios(Random(1), "2A"), len(patterns))
-    assert sorted(scenario.steps[2:] for scenario in drawn) == [(Step("wait", pause=ms),) for ms in range(20)]
+    rounds = Rounds(Random(1), "2A", patterns, plain_rounds=1)
+    assert sorted(rounds.draw().steps[2:] for _ in patterns) == [(Step("wait", pause=ms),) for ms in range(20)]
 
 
 def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
@@ -361,7 +363,7 @@ def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
     steps = (Step("wait", pause=1000), Step("cast"), hold, Step("bounce", roles=FOLLOWER))
     outcome = execute(target("2C"), Scenario("2C", 3, steps), 1)
     assert outcome.lines[-3:-1] == ["cfg.delays.stop_holding()", "cfg.delays.release()"]
-    assert Situation("append", is_reply=False, age=0, at_leader=False, after_restart=True) in outcome.situations
+    assert Arrival("append", is_reply=False, age=0, at_leader=False, after_restart=True) in outcome.situations
 
 
 def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
@@ -381,11 +383,11 @@ def test_scenario_frees_its_rules_and_its_world() -> None:
 
 
 def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: pytest.MonkeyPatch) -> None:
-    common, rare = (Situation("vote", False, age, False) for age in (0, 2))
+    common, rare = (Arrival("vote", False, age, False) for age in (0, 2))
     usual, unusual = (Scenario("2A", servers, ()) for servers in (3, 5))
     varied: list[Scenario] = []
     monkeypatch.setattr(search, "generate", lambda rng, part: usual)
-    monkeypatch.setattr(search, "pattern_scenarios", lambda rng, part: itertools.repeat(usual))
+    monkeypatch.setattr(Rounds, "draw", lambda self: usual)
     monkeypatch.setattr(search, "vary", lambda rng, scenario: varied.append(scenario) or usual)
     monkeypatch.setattr(
         search,

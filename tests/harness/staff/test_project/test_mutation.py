@@ -267,7 +267,7 @@ NEEDED = [
     ("outdated_candidates", 5, "RequestVote | self.resetElectionTimer()", "early", "postponed election"),
     ("server_far_behind", 3, "askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
     ("lagging_follower", 3, "InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
-    ("lagging_follower", 3, "snapshotSender.send | if not (arrived", "without arrived", "failed to reach agreement"),
+    ("only_a_snapshot", 3, "snapshotSender.send | if not (arrived", "without arrived", "failed to reach agreement"),
     ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "failed to reach agreement"),
     ("forgotten_term", 3, "followNewerTerm | self.persist()", "delete", "increases monotonically"),
     ("conflict_after_snapshot", 3, "backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
@@ -291,9 +291,10 @@ NEEDED = [
 def test_pattern_shows_a_mistake(pattern: str, servers: int, place: str, kind: str, words: str) -> None:
     mutant = find_mutant("raft", place, kind)
     with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
+        target = Target(copy.raft, "2D")
         for seed in range(60):
             scenario = from_pattern(Random(seed), patterns.Pattern(getattr(patterns, pattern), (servers,), "2D"), "2D")
-            outcome = execute(Target(copy.raft, "2D"), scenario, seed)
+            outcome = execute(target, scenario, seed)
             if any(words in text for text in (outcome.message, *outcome.warnings.values())):
                 return
     pytest.fail("60 runs of the pattern have not shown the mistake")

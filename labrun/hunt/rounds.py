@@ -1,0 +1,59 @@
+"""Go through patterns in rounds, and note which of their situations the scenarios have reached."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from random import Random
+
+from labrun.hunt.execute import Outcome
+from labrun.hunt.generate import from_pattern, vary
+from labrun.hunt.patterns import Pattern
+from labrun.hunt.steps import Scenario
+
+FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
+
+
+@dataclass
+class Tries:
+    """The scenarios that have followed a pattern without a change."""
+
+    count: int = 0
+    is_reached: bool = False  # whether one of them has reached the pattern's situation
+
+
+class Rounds:
+    """Each round has all patterns in a random order. After `plain_rounds` rounds comes one with varied scenarios.
+
+    A pattern is varied only after it has reached its situation.
+    """
+
+    def __init__(self, rng: Random, part: str, patterns: Sequence[Pattern], *, plain_rounds: int) -> None:
+        self.tries = {pattern.situation: Tries() for pattern in patterns}
+        self._rng = rng
+        self._part = part
+        self._patterns = patterns
+        self._plain_rounds = plain_rounds
+        self._round = 0
+        self._due: list[Pattern] = []  # the rest of the round; the next pattern is the last
+        self._unchanged: Pattern | None = None  # the pattern of the last scenario, unless it was varied
+
+    def draw(self) -> Scenario:
+        """Return the next scenario."""
+        if not self._due:
+            self._round += 1
+            self._due = self._rng.sample(self._patterns, len(self._patterns))
+        pattern = self._due.pop()
+        scenario = from_pattern(self._rng, pattern, self._part)
+        is_varied = self._round % (self._plain_rounds + 1) == 0 and self.tries[pattern.situation].is_reached
+        self._unchanged = None if is_varied else pattern
+        return vary(self._rng, scenario) if is_varied else scenario
+
+    def note(self, outcome: Outcome) -> None:
+        """Note the outcome of the last scenario that was drawn."""
+        if pattern := self._unchanged:
+            tries = self.tries[pattern.situation]
+            tries.count += 1
+            tries.is_reached |= pattern.has_reached(outcome)
+            if not tries.is_reached and tries.count < FIRST_TRIES:
+                self._due.append(pattern)

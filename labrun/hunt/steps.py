@@ -1,0 +1,56 @@
+"""Scenarios and their steps, as data. labrun.hunt.scenario runs them.
+
+A step is generated without knowing the state of the cluster: "disconnect the second connected server". Servers are
+counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
+
+Steps that belong together name servers by their roles instead. The step `cast` assigns the roles: the leader gets role
+0, and the others get 1, 2 and so on, in the order of their earlier roles. The roles stay when the leader changes. A set
+of roles is a number with one bit for each.
+
+pytest's cache keeps a step as a list of its fields. So new fields go to the end, and no kind may change its meaning.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+LEADER, FOLLOWER, OTHER, FIFTH = 1, 2, 4, 16  # roles
+EVERY_ROLE = 127
+
+
+class Step(NamedTuple):
+    """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
+
+    kind: str  # the name of a method of ScenarioRun
+    target: int = 0  # chooses the server, or the sides of a partition
+    commands: int = 1
+    pause: int = 0  # ms
+    roles: int = 0  # the servers for the step, in place of `target`; the senders of messages
+    receivers: int = 0  # the roles that receive these messages
+    method: str = ""  # of these messages, by its name in the paper; "" for all
+    beats: float = 0  # intervals between the solution's heartbeats
+    timeouts: float = 0  # the solution's longest election timeouts
+    at: int = 0  # an index in the log
+
+    @property
+    def has_pause(self) -> bool:
+        return bool(self.pause or self.beats or self.timeouts)
+
+    def with_pause_of(self, other: Step) -> Step:
+        return self._replace(pause=other.pause, beats=other.beats, timeouts=other.timeouts)
+
+
+WAIT = Step("wait")
+"""A step that does nothing, without a pause."""
+
+
+@dataclass(frozen=True)
+class Scenario:
+    part: str
+    servers: int
+    steps: tuple[Step, ...]
+
+
+def all_but(roles: int) -> int:
+    return EVERY_ROLE & ~roles
