@@ -59,3 +59,19 @@ class Scoring:
         if self.not_run == "leave out":
             requested = trials.known  # includes trials that were given up: they have a record, and count as failed
         return trials.passed / requested if requested else 0.0
+
+
+def cost_of_hunt(earned: float, share: float) -> float:
+    """The points that a failing scenario costs: a share of those that the tests of its part have earned."""
+    return round(earned * share, 2)
+
+
+@dataclass(frozen=True)
+class Policy:
+    """The settings of a grading that decide a score. A handout stores them, so that --check can estimate it."""
+
+    mode: Literal["real", "sim", "race"]
+    paper: Literal["off", "warn", "fail"]
+    scoring: Scoring
+    points: dict[str, float]  # of each graded test
+    hunt_cost: float = 0.0  # 0 without a hunt

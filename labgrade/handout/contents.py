@@ -23,6 +23,8 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
+import msgspec
+
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
 from labgrade.base.policy import Grading, in_words, parts_in_words, parts_of
@@ -32,6 +34,7 @@ from labgrade.handout.handout_pages import for_handout
 from labrun import HOME, PACKAGES, TESTS
 from labrun.lab_files import MANIFEST, RAFT_FILE, SOLUTIONS
 from labrun.parts import ALL_PARTS, PARTS, file_of_part, is_service_test
+from labrun.scoring import Policy
 from labrun.version import digests_of_tests, lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"
@@ -54,6 +57,12 @@ class Rules:
 
     text: str = ""  # the section of the README
     tests: Sequence[str] = ()  # that are graded
+    policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
+
+    @classmethod
+    def of(cls, g: Grading, tests: Sequence[str]) -> Rules:
+        points = {test: g.worth(test) for test in tests}
+        return cls(in_words(g, tests), tests, Policy(g.mode, g.paper, g.scoring, points, g.hunt_cost if g.hunt else 0))
 
 
 @dataclass(frozen=True)
@@ -98,8 +107,10 @@ class Handout:
                 harness=self.harness and any(name.startswith("tests/harness/") for name in before),
             )
             with scratch_folder() as scratch:
-                earlier = Rules(**manifest["grading"]) if "grading" in manifest else _rules_in_readme(destination)
-                updated._write(scratch / "lab", earlier)
+                stored = manifest.get("grading")
+                updated._write(
+                    scratch / "lab", msgspec.convert(stored, Rules) if stored else _rules_in_readme(destination)
+                )
                 return _merge(scratch / "lab", destination, before, str(manifest["lab"]))
         except OSError as e:
             raise GradingError(f"{e.filename}: {e.strerror}: --update needs a folder made by handout") from None
@@ -127,7 +138,7 @@ class Handout:
             page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages, parts)
             (to / "docs" / name).write_text(page, encoding="utf-8")
         rows = "\n".join(f"| {part} | {ALL_PARTS[part]} | `pytest -m {part}` |" for part in parts)
-        rules = Rules(in_words(self.grading, self.names), self.names) if self.grading else earlier or Rules()
+        rules = Rules.of(self.grading, self.names) if self.grading else earlier or Rules()
         more = f"\n{GRADED}\n\n{rules.text}\n" * bool(rules.text) + HARNESS * self.harness
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
         _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules.tests, to / "tests"), more=more, **service)

@@ -29,6 +29,7 @@ from labgrade.worker.run_folder import Key, Stage
 from labrun.parts import part_of
 from labrun.record import Cause, Record, without_numbers
 from labrun.sanitize import shown
+from labrun.scoring import cost_of_hunt
 from labrun.trials_table import counted, grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
@@ -200,7 +201,7 @@ def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Seque
     for key, r in known["hunt"].items() if g.hunt else ():
         part = part_of(key.test)
         earned = sum(t.score for t in tests if part_of(t.test) == part)
-        cost = round(earned * g.hunt_cost, 2) if r.story else 0.0
+        cost = cost_of_hunt(earned, g.hunt_cost) if r.story else 0.0
         if not r.passed:
             hunted.append(HuntResult(part, r.cause, r.message, r.story, r.repeat, cost))
     return hunted

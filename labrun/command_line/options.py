@@ -74,6 +74,16 @@ class Amount(NamedTuple):
 
 
 DEFAULT_AMOUNT = "30"
+DEFAULT_CHECK = "120"  # s
+DEFAULTS_IF_ALONE = {"--hunt": DEFAULT_AMOUNT, "--check": DEFAULT_CHECK}
+"""The options whose value may be omitted."""
+
+
+def _parse_seconds(text: str) -> float:
+    amount = Amount.parse(text)
+    if amount is None or amount.seconds is None:
+        raise pytest.UsageError(f"--check takes a number of seconds, as in --check 300, not {text!r}")
+    return amount.seconds
 
 
 def parse_amount(text: str) -> Amount:
@@ -93,6 +103,14 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "WHAT",
         "help": "for lab 3: your key/value service, a folder with server.py and client.py (default: the reference "
         "service). It runs on the Raft that --raft names, or on the folder's own raft.py",
+    },
+    "--check": {
+        "metavar": "SECONDS",
+        "nargs": "?",
+        "const": DEFAULT_CHECK,
+        "type": _parse_seconds,
+        "help": "answer 'Am I done?': run the tests with the paper's rules, hunts, the race detector and isolated "
+        f"servers on all cores, and add up the results while the solution is unchanged (default: {DEFAULT_CHECK} s)",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
     "--seed": {

@@ -94,6 +94,11 @@ def hide_percentage(reporter: pytest.TerminalReporter) -> None:
     reporter._show_progress_info = False
 
 
+def replace_last_line(reporter: pytest.TerminalReporter, show: Callable[[], None]) -> None:
+    """Call `show` in place of printing the line that counts passed and failed tests."""
+    reporter.summary_stats = show  # type: ignore[method-assign]
+
+
 def show_in_summary_only(report: pytest.TestReport) -> None:
     """Print no full report of a failure, only its line in the short summary."""
     report._pdbshown = True  # type: ignore[attr-defined]

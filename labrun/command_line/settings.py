@@ -18,6 +18,7 @@ import pytest
 
 from labrun import HOME, released_names
 from labrun.command_line.options import (
+    OPTIONS,
     RACE_SHARE,
     TAKEN_NAMES,
     Amount,
@@ -39,6 +40,16 @@ if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
+BESIDE_CHECK = (
+    "--check",
+    "--raft",
+    "--service",
+    "--seed",
+    "--sim",
+    "--paper",
+    "--race",
+    "--isolate",
+)  # it implies four
 
 
 @dataclass
@@ -61,6 +72,7 @@ class Settings:
     which_half: bool  # run a failed test of lab 3 again with each reference solution
     taken: list[str]  # options that belong to another plugin or a conftest.py
     repeatable: list[str]  # --raft and --service with their values, for repeat commands
+    check: float | None = None  # the seconds of --check
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
 
@@ -84,6 +96,8 @@ class Settings:
     @property
     def header(self) -> str:
         """The line about the lab at the beginning of a run."""
+        if self.check:
+            return f"lab: --raft {self.solution.what} --check {self.check:g}"
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
@@ -165,8 +179,10 @@ def _read(config: pytest.Config) -> Settings:
     ):
         if wrong:
             raise pytest.UsageError(message)
+    if check := get_option(config, "--check"):
+        _refuse_beside_check(config)
     seeds = read_seeds(config)
-    trials = 1 if hunt else get_option(config, "--trials") or parse_count(config.getini("trials") or "1")
+    trials = 1 if hunt or check else get_option(config, "--trials") or parse_count(config.getini("trials") or "1")
     if seeds.only is not None:
         trials = max(map(len, seeds.only.values()))
     if get_option(config, "--picture") and trials > 1:
@@ -197,7 +213,16 @@ def _read(config: pytest.Config) -> Settings:
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
         repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],
+        check=check,
     )
+
+
+def _refuse_beside_check(config: pytest.Config) -> None:
+    for option in OPTIONS:
+        if option not in BESIDE_CHECK and get_option(config, option) is not None:
+            raise pytest.UsageError(f"--check chooses its own runs: remove {option}")
+    if get_option(config, "--seed") in ("last", "failed"):
+        raise pytest.UsageError("--check already repeats what failed, and continues with new seeds: remove --seed")
 
 
 def _warn(config: pytest.Config, message: str) -> None:

@@ -33,9 +33,9 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     facts = _fit_facts(record.facts, width, room - min(len(message), MIN_MESSAGE - 1))
     room -= count_rows(facts, width)
     all_causes = wrap("\n".join(record.causes), width) if record.causes else []
-    causes = _first_rows(all_causes, width, room - 1 - count_rows(message[:MIN_MESSAGE], width))
+    causes = first_rows(all_causes, width, room - 1 - count_rows(message[:MIN_MESSAGE], width))
     room -= count_rows(causes, width) + bool(causes)
-    return LastScreen(_first_rows(message, width, room) or message[:1], facts, causes, causes == all_causes)
+    return LastScreen(first_rows(message, width, room) or message[:1], facts, causes, causes == all_causes)
 
 
 def count_rows(lines: Sequence[str], width: int) -> int:
@@ -43,7 +43,7 @@ def count_rows(lines: Sequence[str], width: int) -> int:
     return sum(max(1, -(-len(line) // width)) for line in lines)
 
 
-def _first_rows(lines: Sequence[str], width: int, room: int) -> list[str]:
+def first_rows(lines: Sequence[str], width: int, room: int) -> list[str]:
     """Return the first lines that fit into `room` rows. If others follow, the last one ends in an ellipsis."""
     kept = list(lines)
     while kept and count_rows(kept, width) > room:

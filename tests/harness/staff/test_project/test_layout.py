@@ -26,6 +26,7 @@ FOLDERS = {
         "trials",
         "hunt isolated",
         "items",
+        "check",
         "plugin",
     ],
     "labrun.isolated": ["protocol", "server judge"],

@@ -1,0 +1,69 @@
+"""Estimate the points that a handout's policy gives, with the grader's scoring and the trials that have run."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
+from labrun.check.results import Results, Tally
+from labrun.lab_files import HOME, MANIFEST
+from labrun.scoring import Counted, Policy, cost_of_hunt
+
+
+def read_policy() -> Policy | None:
+    """Return the policy of this handout; None if there is no handout, or if it was made without a policy."""
+    try:
+        return msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+@dataclass(frozen=True)
+class Estimate:
+    """The points for some graded tests."""
+
+    points: float
+    most: float
+    not_run: tuple[str, ...]  # tests without a trial, which count as 0
+    lacks_hunt: bool  # whether a hunt that can cost points has not run
+
+
+def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) -> Estimate:
+    """Estimate the points for those tests of a part that the policy grades."""
+    graded = [test for test in tests if test in policy.points]
+    shares = {test: _share(policy, results, test) for test in graded}
+    points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
+    hunt = results.tally(HUNT, f"TestHunt{part}")
+    return Estimate(
+        round(points - (cost_of_hunt(points, policy.hunt_cost) if hunt.findings else 0), 2),
+        round(sum(policy.points[test] for test in graded), 2),
+        tuple(test for test, share in shares.items() if share is None),
+        lacks_hunt=bool(policy.hunt_cost and points and not hunt.trials),
+    )
+
+
+def _share(policy: Policy, results: Results, test: str) -> float | None:
+    """Return the share of its points that a test earns, or None if it has no trial.
+
+    All ways to run a test usually agree, so all trials count. But a failure that needs the grader's way would be rare
+    among them, so the grader's way also counts alone.
+    """
+    scoring = replace(policy.scoring, not_run="leave out")
+    of_grader = [REAL if policy.mode == "real" else ISOLATED]
+    groups: list[Sequence[Check]] = [[TESTS, RACE, ISOLATED, REAL], of_grader, [RACE] * (policy.mode == "race")]
+    counts = [_count(policy, [results.tally(check, test) for check in group]) for group in groups]
+    return min((scoring.share(counted) for counted in counts if counted.known), default=None)
+
+
+def _count(policy: Policy, tallies: Sequence[Tally]) -> Counted:
+    """Count trials as the grader would, which may not look for races, and may not fail a broken rule."""
+    trials = sum(t.trials for t in tallies)
+    failed = sum(
+        t.failed + t.races * (policy.mode == "race") + t.broke_rules * (policy.paper == "fail") for t in tallies
+    )
+    warned = any(t.warned or (t.broke_rules and policy.paper == "warn") for t in tallies)
+    return Counted(trials, trials - failed, warned)

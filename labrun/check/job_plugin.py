@@ -1,0 +1,112 @@
+"""The pytest plugin in the process of a job: select its trials, and write their outcomes to a file."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import msgspec
+import pytest
+
+from labrun.check.results import Outcome
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import get_settings
+from labrun.items import RUNNER
+from labrun.record import NodeId, Record
+from labrun.sanitize import shown
+
+TRIALS, OUTCOMES = "trials.json", "outcomes.jsonl"  # files in the job's folder
+UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
+
+
+class Line(NamedTuple):
+    """A line of OUTCOMES. Each trial writes one when it begins, and one when it ends."""
+
+    crash: Record | None = None  # the trial's record if the process ends before the next line
+    outcome: Outcome | None = None  # None if the test was skipped
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--lab-job", help="the folder of a job of --check")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_configure(config: pytest.Config) -> None:
+    folder, s = Path(config.option.lab_job), get_settings(config)
+    if not s.hunt:
+        only: dict[str, list[int]] = {}
+        for test, seed in msgspec.json.decode((folder / TRIALS).read_bytes()):
+            only.setdefault(test, []).append(seed - s.seeds.first)
+        s.seeds, s.trials = Seeds(s.seeds.first, only), max(map(len, only.values()))
+    for plugin in filter(None, map(config.pluginmanager.getplugin, UNWANTED_PLUGINS)):
+        config.pluginmanager.unregister(plugin)
+    config.pluginmanager.register(_Reporter(folder / OUTCOMES))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Keep one item for each trial of the job, and let the tests take turns, because the job may be stopped."""
+    only = get_settings(config).seeds.only
+    if only is not None:
+        chosen = {}
+        for item in items:
+            if (node := _node_of(item)).trial in only.get(node.test, ()):
+                chosen[only[node.test].index(node.trial), node.test] = item
+        items[:] = [item for _, item in sorted(chosen.items(), key=lambda pair: pair[0][0])]
+
+
+def _node_of(item: pytest.Item) -> NodeId:
+    trial = item.callspec.params.get("make_config", 0) if hasattr(item, "callspec") else 0
+    return NodeId(getattr(item, "originalname", item.name), item.config.option.markexpr, trial)
+
+
+class _Reporter:
+    def __init__(self, file: Path) -> None:
+        self._file = file
+        self._warnings: list[str] = []  # of the running trial
+        self._outcome: Outcome | None = None
+
+    def _write(self, line: Line) -> None:
+        with self._file.open("ab") as file:
+            file.write(msgspec.json.encode(line) + b"\n")
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Any:
+        """Write the outcome after all other plugins, when pytest has passed on the trial's warnings."""
+        self._warnings, self._outcome = [], None
+        self._write(Line(crash=_failure(item, "exit")))
+        result = yield
+        outcome = self._outcome and Outcome(**vars(self._outcome) | {"warnings": tuple(self._warnings)})
+        self._write(Line(outcome=outcome))
+        return result
+
+    def pytest_warning_recorded(self, warning_message: Any) -> None:
+        if warning_message.category is pytest.PytestWarning:  # such as "graders will refuse this solution"
+            self._warnings.append(shown(str(warning_message.message)))
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Any:
+        report = yield
+        if hasattr(report, "lab") and not report.skipped:
+            hunt = getattr(item.stash[RUNNER], "hunt", None)
+            self._outcome = Outcome(report.lab, getattr(report, "lab_message", ""), (), hunt.scenarios if hunt else 0)
+        elif report.failed and self._outcome is None:  # a fixture has failed
+            message = shown(report.longreprtext.strip().rpartition("\n")[2])
+            self._outcome = Outcome(_failure(item, "harness").changed(message=message))
+        return report
+
+
+def _failure(item: pytest.Item, cause: Any) -> Record:
+    """Return a record without a message for a trial that cannot make its own."""
+    s, node = get_settings(item.config), _node_of(item)
+    return Record(
+        nodeid=item.nodeid,
+        test=node.test,
+        trial=node.trial,
+        seed=s.seeds.of(node.trial),
+        mode=s.mode,
+        outcome="failed",
+        cause=cause,
+        repeat=repeat_command(item.config, s, node, item.path),
+    )

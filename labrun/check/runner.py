@@ -1,0 +1,190 @@
+"""Run jobs on all cores, part by part, until something fails or the time is over."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
+
+from labrun.check.checks import HUNT, REAL, TESTS, Check, Part
+from labrun.check.jobs import Job, Process
+from labrun.check.planner import Planner
+from labrun.check.results import Finding, Outcome, Results
+
+POLL = 0.05  # s
+START_UP = 1.0  # s that a job needs before its first trial
+MIN_JOB, MAX_JOB = 2.0, 12.0  # s. Short jobs waste time on starting, and long ones keep other checks waiting
+JOBS_PER_PART = 8  # at least, so that each check gets a turn
+OVERTIME = 5.0  # s for which jobs may go on after the time is over
+HUNT_OVERTIME = 40.0  # a hunt that is late has found a failure, and is shrinking it
+MAX_REPETITIONS = 3
+REAL_PER_CORE = 2  # jobs on real threads
+WEIGHTS = {"2A": 1, "2C": 3, "3A": 4, "3B": 3}  # of a part's share of the time; 2 for all others
+
+
+@dataclass
+class Runner:
+    """One run of --check. `graded` has the tests that give points; `progress` is called with the current part."""
+
+    parts: Sequence[Part]
+    checks: Sequence[Check]
+    results: Results
+    graded: Collection[str]
+    cores: int
+    start: Callable[[Job], Process]
+    progress: Callable[[Part, float], None]  # also gets the seconds that are left
+
+    errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
+    unjudged: int = field(default=0, init=False)  # trials for which the machine was too busy
+    repaired: list[Finding] = field(default_factory=list, init=False)  # findings whose trials pass now
+
+    def __post_init__(self) -> None:
+        self.planner = Planner(self.results, self.checks, self.cores)
+        self._processes: list[Process] = []
+        self._failed: list[Part] = []  # in this run
+        self._end = 0.0
+
+    def run(self, seconds: float) -> None:
+        """Run for about `seconds`. After KeyboardInterrupt, too, no job runs and the results are complete."""
+        self._end = time.monotonic() + seconds
+        try:
+            self._repeat_findings()
+            if not self._failed:
+                self._check_parts()
+            if self._failed:
+                self._complete(min(self._failed, key=self.parts.index))
+        finally:
+            for process in list(self._processes):
+                self._stop(process)
+
+    def _time_left(self) -> float:
+        return self._end - time.monotonic()
+
+    def _repeat_findings(self) -> None:
+        """Repeat what has failed before the solution was changed."""
+        jobs = [(f, job) for f in self.results.to_repeat if (job := self.planner.repetition(f, self.parts))]
+        for finding, job in jobs[:MAX_REPETITIONS]:
+            self._start(job)
+            while self._processes:
+                self._wait(job.part)
+            if self._failed:
+                break
+            if self.results.tally(job.check, finding.record.test).trials:
+                self.repaired.append(finding)
+        if jobs:
+            self.results.to_repeat = []
+
+    def _check_parts(self) -> None:
+        """Give each part its share of the time. A part with a finding is the last one."""
+        for place, part in enumerate(self.parts):
+            later = [] if self.results.findings_in(part) else self.parts[place + 1 :]
+            share = self._time_left() * _weight(part) / sum(map(_weight, [part, *later]))
+            self._check_part(part, share, [part, *later])
+            if not later or self._has_failed_up_to(part):
+                break
+        while self._processes and not self._has_failed_up_to(part):
+            self._wait(part)
+
+    def _has_failed_up_to(self, part: Part) -> bool:
+        """Whether this run has found something in a part or before it. Real threads may be further ahead."""
+        return any(self.parts.index(failed) <= self.parts.index(part) for failed in self._failed)
+
+    def _check_part(self, part: Part, share: float, parts_left: Sequence[Part]) -> None:
+        """Start jobs for `share` seconds, and beyond that until each test has had a trial."""
+        until = time.monotonic() + share
+        seconds = min(max(share * self.cores / JOBS_PER_PART, MIN_JOB), MAX_JOB)
+        while self._time_left() > 0 and not self._has_failed_up_to(part):
+            if time.monotonic() > until and not self.planner.untried(part, TESTS):
+                return
+            time_left = self._time_left() - START_UP
+            while self._count(real=False) < self.cores:
+                job = self.planner.first_trials(part, TESTS)
+                if not job and time_left > START_UP:
+                    job = self.planner.next_job(part, seconds, time_left)
+                if not self._start(job):
+                    break
+            while self._count(real=True) < REAL_PER_CORE * self.cores:
+                unfailed = [later for later in parts_left if later not in self._failed]
+                if not self._start(self.planner.real_job(unfailed, self.graded, time_left)):
+                    break
+            if not self._processes:
+                return
+            self._wait(part)
+
+    def _complete(self, part: Part) -> None:
+        """After a failure, end only the trials that matter for the screen.
+
+        An earlier test usually shows a mistake more simply. The points need a trial of each graded test.
+        """
+        finding = self.results.findings_in(part)[0]
+        earlier = part.tests[: part.tests.index(finding.record.test)] if finding.record.test in part.tests else ()
+        among = {*(part.tests if finding.check != TESTS.name else earlier), *self.graded}
+        checks = [c for c in self.checks if c == TESTS or (c.name == finding.check != HUNT.name and self.graded)]
+        while True:
+            needed = {(check, test) for check in checks for test in self.planner.untried(part, check) if test in among}
+            for process in list(self._processes):
+                if needed.isdisjoint((process.job.check, test) for test in process.waiting):
+                    self._stop(process)
+            for check in checks if self._time_left() > 0 else ():
+                while len(self._processes) < self.cores and self._start(self.planner.first_trials(part, check, among)):
+                    pass
+            if not self._processes:
+                return
+            self._wait(part)
+
+    # --- processes ---
+
+    def _count(self, *, real: bool) -> int:
+        return sum((process.job.check.name == REAL.name) == real for process in self._processes)
+
+    def _start(self, job: Job | None) -> bool:
+        if job:
+            process = self.start(job)
+            self._processes.append(process)
+            self.planner.busy[job] = process.waiting
+        return job is not None
+
+    def _wait(self, part: Part) -> None:
+        """Wait for a moment. Take the new outcomes, and remove the jobs that have ended or are overdue."""
+        self.progress(part, max(self._time_left(), 0))
+        time.sleep(POLL)
+        for process in list(self._processes):
+            has_ended = process.has_ended()
+            self._take_outcomes(process)
+            if has_ended:
+                self._examine_end(process)
+            if has_ended or self._time_left() < -(HUNT_OVERTIME if process.job.check == HUNT else OVERTIME):
+                self._stop(process)
+
+    def _take_outcomes(self, process: Process) -> None:
+        for outcome in process.new_outcomes():
+            self._add(process.job, outcome)
+
+    def _add(self, job: Job, outcome: Outcome) -> None:
+        if outcome.record.cause == "load":
+            self.unjudged += 1
+            return
+        self.results.add(job.part, job.check, outcome)
+        if not outcome.record.passed:
+            self._failed.append(job.part)
+
+    def _examine_end(self, process: Process) -> None:
+        job = process.job
+        if crash := process.crash():
+            self._add(job, crash)
+            return
+        if error := process.error():
+            self.errors.append(f"{job.part.title}, {job.check.name}: {error}")
+        self.planner.impossible.update((job.check.name, test) for test in process.waiting)
+
+    def _stop(self, process: Process) -> None:
+        self._processes.remove(process)
+        del self.planner.busy[process.job]
+        try:
+            self._take_outcomes(process)
+        finally:
+            process.close()
+
+
+def _weight(part: Part) -> int:
+    return WEIGHTS.get(part.name, 2)

@@ -1,0 +1,189 @@
+"""The end of the output of --check: a row for each part, the first finding, what has not run, and the next command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from labrun.check.checks import HUNT, ISOLATED, REAL, Check, Part
+from labrun.check.estimate import Estimate, estimate
+from labrun.check.results import Finding, Warned
+from labrun.check.runner import Runner
+from labrun.command_line import shell
+from labrun.items.last_screen import count_rows, first_rows, fit_failure
+from labrun.items.wrapping import wrap
+from labrun.parts import part_of
+from labrun.scoring import Policy
+from labrun.trials_table import counted, table
+
+MAX_NAMES = 2  # of tests in a sentence
+MAX_WARNINGS = 2  # that are shown
+MIN_FINDING = 9  # rows that a finding gets, however many notes there are
+WAYS = {
+    "tests": "in virtual time",
+    "race": "with the race detector",
+    "isolated": "with isolated servers",
+    "real": "on real threads",
+}
+
+
+@dataclass
+class Screen:
+    """The summary of a run of --check."""
+
+    runner: Runner
+    policy: Policy | None
+    solution_options: Sequence[str]  # --raft and --service, with their values
+    selection: Sequence[str]  # the paths, -m and -k of this run
+    next_part: str  # the part to write after the selected ones, or ""
+    is_interrupted: bool = False
+
+    @property
+    def finding(self) -> Finding | None:
+        """The first finding in the first part that has one."""
+        return next((f for part in self.runner.parts for f in self.runner.results.findings_in(part)), None)
+
+    @property
+    def title(self) -> str:
+        results = self.runner.results
+        runs = f" in {results.runs} runs" * (results.runs > 1)
+        return f"lab: trials and scenarios of {results.seconds:.0f} s{runs}{', until Ctrl-C' * self.is_interrupted}"
+
+    def lines(self, width: int, height: int) -> list[str]:
+        """Return the lines below the title. They take at most `height` rows, unless that is very little."""
+        top = [*self._table(), *wrap("\n".join(self._points()), width)] if self.policy else self._table()
+        command = ["next:", self._next_command()]
+        room = height - count_rows([*top, *command], width)
+        notes = [row for note in self._notes() for row in wrap(note, width)]
+        notes = first_rows(notes, width, max(room - MIN_FINDING * bool(self.finding), 1))
+        finding = self._finding(width, room - count_rows(notes, width))
+        return [*top, *finding, *notes, *command]
+
+    def progress(self, part: Part) -> str:
+        """Say what has run in a part so far."""
+        return f"{part.title}: " + ", ".join(f"{check.name} {self._cell(part, check)}" for check in self.runner.checks)
+
+    # --- the table ---
+
+    def _table(self) -> list[str]:
+        checks = self.runner.checks
+        rows = [["part", *(check.name for check in checks), *["points"] * bool(self.policy), ""]]
+        for part in self.runner.parts:
+            points = [_points_cell(self._estimate(self.policy, part.name, part.tests))] if self.policy else []
+            rows.append([part.title, *(self._cell(part, check) for check in checks), *points, self._verdict(part)])
+        return table(rows)
+
+    def _trials(self, part: Part, check: Check) -> int:
+        return sum(self.runner.results.tally(check, test).trials for test in part.tests_of(check))
+
+    def _cell(self, part: Part, check: Check) -> str:
+        """The number of trials or scenarios, as in "40" or "40 (3 failed)"."""
+        failed = sum(self.runner.results.tally(check, test).findings for test in part.tests_of(check))
+        trials = self._trials(part, check)
+        return f"{trials} ({failed} failed)" if failed else str(trials or "-")
+
+    def _verdict(self, part: Part) -> str:
+        results = self.runner.results
+        if results.findings_in(part):
+            return "FAILED"
+        if not any(self._trials(part, check) for check in self.runner.checks):
+            return "not run"
+        if warnings := sum(warned.part == part.name for warned in results.warnings.values()):
+            return counted(warnings, "warning")
+        return "nothing yet" if any(self._untried(part, check) for check in self.runner.checks) else "nothing found"
+
+    def _untried(self, part: Part, check: Check) -> list[str]:
+        tests = self.runner.planner.untried(part, check)
+        return [test for test in tests if check.name != REAL.name or test in self.runner.graded]
+
+    # --- points ---
+
+    def _estimate(self, policy: Policy, part: str, tests: Sequence[str]) -> Estimate:
+        return estimate(policy, self.runner.results, part, tests)
+
+    def _points(self) -> Iterator[str]:
+        """Add up the points of all graded tests, also of those that only an earlier run has selected."""
+        if policy := self.policy:
+            parts = dict.fromkeys(map(part_of, policy.points))
+            every = [self._estimate(policy, p, [test for test in policy.points if part_of(test) == p]) for p in parts]
+            points, most = sum(e.points for e in every), sum(e.most for e in every)
+            yield f"estimate: {points:g} of {most:g} points, from the trials that have run"
+            if not_run := [test for e in every for test in e.not_run]:
+                worth = sum(policy.points[test] for test in not_run)
+                yield f"* not run yet, and worth {worth:g} more: {_some(not_run)}"
+            if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
+                yield f"* the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
+
+    # --- below the table ---
+
+    def _finding(self, width: int, room: int) -> list[str]:
+        finding = self.finding
+        if finding is None:
+            return []
+        record = finding.record
+        where = f"a hunt in {finding.part}" if finding.check == HUNT.name else f"{record.test} {WAYS[finding.check]}"
+        screen = fit_failure(record.changed(repeat=""), finding.text, width, room + 2)  # without a section "repeat"
+        causes = [" likely causes ".center(width, "-"), *screen.causes] if screen.causes else []
+        return [f" first finding: {where} ".center(width, "-"), *screen.message, *screen.facts, *causes]
+
+    def _notes(self) -> Iterator[str]:
+        runner, results = self.runner, self.runner.results
+        yield from (f"could not run {error}" for error in runner.errors[:1])
+        yield from self._warnings()
+        yield from (f"not checked: {reason}" for reason in results.unchecked)
+        if ISOLATED.name not in [check.name for check in runner.checks]:
+            yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
+        if runner.unjudged:
+            yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
+        if runner.repaired and not self.finding:
+            yield f"passes now: {_some([finding.record.test for finding in runner.repaired])}, as it failed last time"
+        if gaps := self._gaps():
+            yield f"did not {'run' if self.is_interrupted else 'fit into the time'}: {'; '.join(gaps)}"
+
+    def _warnings(self) -> Iterator[str]:
+        warnings = self._selected_warnings()
+        yield from (f"warning: {warned.text}" for warned in warnings[:MAX_WARNINGS])
+        if len(warnings) > MAX_WARNINGS:
+            yield f"and {counted(len(warnings) - MAX_WARNINGS, 'other warning')}"
+
+    def _selected_warnings(self) -> list[Warned]:
+        parts = [part.name for part in self.runner.parts]
+        return [warned for warned in self.runner.results.warnings.values() if warned.part in parts]
+
+    def _gaps(self) -> list[str]:
+        """Describe what has never run, in the parts before the first finding."""
+        gaps = []
+        for part in self.runner.parts:
+            if self.runner.results.findings_in(part):
+                break
+            missing = []
+            for check in self.runner.checks:
+                if untried := self._untried(part, check):
+                    missing.append(
+                        check.name + (f" ({counted(len(untried), 'test')})" * bool(self._trials(part, check)))
+                    )
+            if missing:
+                gaps.append(part.title if self._verdict(part) == "not run" else f"{part.title} {', '.join(missing)}")
+        return gaps
+
+    def _next_command(self) -> str:
+        if self.finding:
+            return self.finding.record.repeat
+        if warnings := self._selected_warnings():
+            return warnings[0].repeat
+        if self._gaps() or self.runner.errors:
+            return shell.join(["pytest", *self.selection, *self.solution_options, "--check"])
+        if self.next_part:
+            return shell.join(["pytest", "-m", self.next_part, *self.solution_options, "--sim"])
+        if REAL.name not in [check.name for check in self.runner.checks]:
+            return shell.join(["pytest", *self.selection, *self.solution_options])  # on real threads
+        return shell.join(["pytest", *self.selection, *self.solution_options, "--check", "600"])
+
+
+def _points_cell(e: Estimate) -> str:
+    return f"{'*' * bool(e.not_run or e.lacks_hunt)}{e.points:g} of {e.most:g}" if e.most else "-"
+
+
+def _some(names: Sequence[str]) -> str:
+    more = len(names) - MAX_NAMES
+    return ", ".join(names[:MAX_NAMES]) + f" and {more} more" * (more > 0)
