@@ -75,7 +75,7 @@ class Planner:
         return [test for test in self._possible(part, check) if not self.results.tally(check, test).trials]
 
     def _possible(self, part: Part, check: Check) -> list[str]:
-        return [test for test in part.tests_of(check) if (check.name, test) not in self.impossible]
+        return [t for t in part.tests_of(check) if self.impossible.isdisjoint([(TESTS.name, t), (check.name, t)])]
 
     def _more_trials(self, part: Part, check: Check, seconds: float, time_left: float) -> Job | None:
         costs = {test: self._cost(check, test) for test in self._possible(part, check) if test not in part.scenarios}

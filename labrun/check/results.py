@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 import msgspec
 import pytest
 
-from labrun.check.checks import ORDER, Check, Part
+from labrun.check.checks import HUNT, ORDER, Check, Part
 from labrun.record import LAB_WARNING, Record, without_numbers
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
@@ -102,8 +102,9 @@ class Results:
     def findings_in(self, part: Part) -> list[Finding]:
         """Return a part's findings: those of cheaper checks first, and then in the order of the tests."""
         places = {test: place for place, test in enumerate(part.tests)}
+        selected = {*part.tests, *part.tests_of(HUNT)}
         return sorted(
-            (f for f in self.findings if f.part == part.name and (f.record.test in places or f.record.story)),
+            (f for f in self.findings if f.part == part.name and f.record.test in selected),
             key=lambda f: (ORDER.index(f.check), places.get(f.record.test, 0)),
         )
 
@@ -111,7 +112,7 @@ class Results:
 def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: bool) -> Results:
     """Return the saved results if they are of the same version. Otherwise return `fresh`, with failures to repeat."""
     try:
-        saved = msgspec.convert(cache.get(key, None) if cache else None, Results)
+        saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results)
     except msgspec.ValidationError:  # there are none, or another release has saved them
         return fresh
     if start_again:
@@ -123,5 +124,5 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: b
 
 
 def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
-    if cache:
+    if cache is not None:
         cache.set(key, msgspec.to_builtins(results))

@@ -1,4 +1,4 @@
-"""The command that repeats one trial, as reports show it after "repeat with"."""
+"""The commands that a run suggests: the one that repeats a trial, and --check after a pass."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from labrun import TESTS
 from labrun.command_line import shell
 from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import Settings, get_settings
+from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import NodeId
 
 OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule")
@@ -41,6 +42,17 @@ def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(node.trial))]
     return shell.join(words)
+
+
+def note_about_check(config: pytest.Config) -> str | None:
+    """A line that mentions --check, for a run of whole parts with a student's own solution."""
+    s = get_settings(config)
+    is_reference = s.solution.file == REFERENCE_RAFT and (s.service is None or s.service.file == REFERENCE_SERVICE)
+    is_selective = config.args_source is config.ArgsSource.ARGS or config.option.keyword
+    if (is_reference and has_references()) or is_selective or config.get_verbosity() < 0:
+        return None
+    parts = ["-m", config.option.markexpr] if config.option.markexpr else []
+    return f"Am I done? Run: {shell.join(['pytest', *parts, *s.repeatable, '--check'])}"
 
 
 def _relative_path(file: Path, folder: Path) -> str:

@@ -18,7 +18,7 @@ from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
-from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.repeat_command import note_about_check, repeat_command
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items import interrupted_trials
@@ -253,6 +253,7 @@ class Terminal:
             yield
         if self.records and all(record.passed for record in self.records):
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
+            self._write_note(note_about_check(self.config))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         if first and screen:

@@ -1,0 +1,299 @@
+"""Tests of how --check spends its time, adds up results and shows them. Jobs and the clock are imitated."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import pytest
+
+from labrun.check import results as saved_results
+from labrun.check import runner as runner_module
+from labrun.check.checks import HUNT, ISOLATED, RACE, TESTS, Part, checks_for
+from labrun.check.estimate import estimate
+from labrun.check.jobs import Job
+from labrun.check.results import Outcome, Results
+from labrun.check.runner import Runner
+from labrun.check.screen import Screen
+from labrun.record import Record
+from labrun.scoring import Policy, Scoring
+
+PARTS = [Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ")) for name in ("2A", "2B", "2C")]
+POINTS = {test: 10.0 for part in PARTS for test in part.tests}
+POLICY = Policy("sim", "warn", Scoring(20), POINTS)
+
+Verdict = Callable[[str, str, int], dict[str, Any] | None]
+"""The fields in which a trial's record differs from a pass, by its check, test and seed. None skips the test."""
+
+
+def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
+    fields = {"outcome": "failed" if fields.get("cause") else "passed", "message": "it broke", "elapsed": 0.5} | fields
+    return Record(nodeid=test, test=test, trial=0, seed=seed, mode="virtual", repeat=f"pytest {test} {seed}", **fields)
+
+
+@dataclass
+class Machine:
+    """Runs a check in no time. It is the runner's clock, and starts its processes."""
+
+    verdict: Verdict = lambda check, test, seed: {}
+    results: Results = field(default_factory=lambda: Results("version", first_seed=1))
+    policy: Policy | None = None
+    can_isolate: bool = True
+    ctrl_c_at: float = float("inf")
+    now: float = 0.0
+    jobs: list[Job] = field(default_factory=list)
+    open: list[FakeProcess] = field(default_factory=list)
+    most_open: int = 0
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, seconds: float) -> None:
+        self.now += 0.25
+        if self.now > self.ctrl_c_at:
+            raise KeyboardInterrupt
+
+    def start(self, job: Job) -> Any:
+        self.jobs.append(job)
+        self.open.append(FakeProcess(job, self))
+        self.most_open = max(self.most_open, len(self.open))
+        return self.open[-1]
+
+    def check(self, seconds: float = 120) -> Screen:
+        checks = checks_for(self.policy, can_isolate=self.can_isolate)
+        graded = self.policy.points if self.policy else ()
+        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda part, left: None)
+        self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(runner_module, "time", self)
+            runner.run(seconds)
+        return self.screen
+
+    def trials(self) -> list[tuple[str, str, int]]:
+        return [(job.check.name, test, seed) for job in self.jobs for test, seed in job.trials]
+
+
+class FakeProcess:
+    def __init__(self, job: Job, machine: Machine) -> None:
+        self.job, self.machine = job, machine
+        self.waiting = [test for test, _ in job.trials]
+        self.end = machine.now + 1
+        self.outcomes = []
+        for test, seed in job.trials:
+            fields = machine.verdict(job.check.name, test, seed)
+            if fields is not None:
+                record = record_of(test, seed, **({"elapsed": job.seconds} if job.check == HUNT else {}) | fields)
+                self.end += record.elapsed
+                self.outcomes.append((self.end, Outcome(record, scenarios=50 * (job.check == HUNT))))
+
+    def has_ended(self) -> bool:
+        return self.machine.now >= self.end
+
+    def new_outcomes(self) -> list[Outcome]:
+        due = [outcome for at, outcome in self.outcomes if at <= self.machine.now]
+        del self.outcomes[: len(due)]
+        for outcome in due:
+            self.waiting.remove(outcome.record.test)
+        return due
+
+    def crash(self) -> None:
+        return None
+
+    def error(self) -> str:
+        return ""
+
+    def close(self) -> None:
+        self.machine.open.remove(self)
+
+
+def fails(where: str, what: str, **fields: Any) -> Verdict:
+    """Let the test `what` fail in the check `where`, or in all checks if that is ""."""
+    return lambda check, test, seed: ({"cause": "lab"} | fields) if test == what and where in ("", check) else {}
+
+
+def text_of(screen: Screen) -> str:
+    return "\n".join(screen.lines(80, 21))
+
+
+# --- time ---
+
+
+def test_correct_solution_gets_every_check_in_every_part_within_the_time() -> None:
+    machine = Machine()
+    text = text_of(machine.check())
+    assert 110 < machine.now < 125
+    assert (machine.most_open, machine.open) == (2, [])
+    assert text.count("nothing found") == 3
+    assert text.endswith("next:\npytest -m 2D --raft my.py --sim")
+    assert len(set(machine.trials())) == len(machine.trials())
+    assert [job.part.name for job in machine.jobs] == sorted(job.part.name for job in machine.jobs)
+    assert list(dict.fromkeys(job.check.name for job in machine.jobs)) == ["tests", "hunt", "race", "isolated"]
+
+
+def test_trial_that_cannot_end_in_time_is_not_started_and_is_named() -> None:
+    machine = Machine(lambda check, test, seed: {"elapsed": 30} if test == "TestZ2C" else {})
+    text = text_of(machine.check())
+    assert ("race", "TestZ2C", 1) not in machine.trials()
+    assert "did not fit into the time: 2C race (1 test), isolated (1 test)" in text
+    assert text.endswith("pytest --raft my.py --check")
+
+
+def test_trial_that_never_ends_is_stopped() -> None:
+    machine = Machine(lambda check, test, seed: {"elapsed": 1e6} if test == "TestX2A" else {})
+    assert "did not fit into the time: 2A tests" in text_of(machine.check(30))
+    assert machine.now < 40
+    assert machine.open == []
+
+
+def test_skipped_test_is_tried_once_and_does_not_hold_up_the_next_part() -> None:
+    machine = Machine(lambda check, test, seed: None if test == "TestY2A" else {})
+    assert text_of(machine.check()).count("nothing found") == 3
+    assert [trial for trial in machine.trials() if "TestY2A" in trial] == [("tests", "TestY2A", 1)]
+
+
+def test_ctrl_c_ends_all_jobs_and_keeps_their_results() -> None:
+    machine = Machine(ctrl_c_at=10)
+    with pytest.raises(KeyboardInterrupt):
+        machine.check()
+    assert machine.open == []
+    assert machine.results.tally(TESTS, "TestX2A").trials
+
+
+# --- findings ---
+
+
+@pytest.mark.parametrize(("check", "test"), [("tests", "TestY2B"), ("race", "TestY2B"), ("hunt", "TestHunt2B")])
+def test_first_failing_part_is_the_last_one(check: str, test: str) -> None:
+    machine = Machine(fails(check, test))
+    lines = machine.check().lines(80, 21)
+    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "not run"]
+    assert lines[-1].startswith(f"pytest {test} ")
+    assert machine.now < 45
+    assert machine.open == []
+
+
+def test_earlier_test_is_the_finding_even_if_a_later_one_fails_sooner() -> None:
+    times = {"TestX2A": {"cause": "lab", "elapsed": 5}, "TestZ2A": {"cause": "lab"}}
+    finding = Machine(lambda check, test, seed: times.get(test, {})).check().finding
+    assert finding is not None
+    assert finding.record.test == "TestX2A"
+
+
+def test_busy_machine_is_no_finding() -> None:
+    machine = Machine(fails("real", "TestX2A", cause="load"), policy=replace(POLICY, mode="real"))
+    screen = machine.check()
+    assert screen.finding is None
+    assert "the machine was too busy to judge" in text_of(screen)
+
+
+def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
+    machine = Machine(fails("real", "TestX2C"), policy=replace(POLICY, mode="real"))
+    lines = machine.check().lines(80, 21)
+    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "nothing found", "FAILED"]
+    assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestX2B", 1))
+
+
+def test_warnings_and_unchecked_rules_are_shown_once() -> None:
+    found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("votes: no field",)}  # noqa: E731
+    screen = Machine(found).check(20)
+    assert screen.finding is None
+    assert (text_of(screen).count("warning: server 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
+    assert "server 2" not in text_of(screen)
+
+
+def test_machine_without_isolation_says_so() -> None:
+    machine = Machine(can_isolate=False, policy=replace(POLICY, mode="real"))
+    assert "could not run: isolated servers" in text_of(machine.check(20))
+    assert not any("--isolate" in job.options for job in machine.jobs)
+
+
+def test_long_finding_fits_on_one_screen() -> None:
+    long = {"message": "word " * 200, "facts": ("a fact",) * 6, "causes": ("cause " * 100,), "unchecked": ("u " * 99,)}
+    lines = Machine(fails("", "TestX2B", **long), policy=POLICY).check().lines(80, 21)
+    assert len(lines) <= 21
+    assert max(map(len, lines)) <= 80
+    assert sum("a fact" in line for line in lines) == 6
+
+
+# --- the next check ---
+
+
+class Cache(dict[str, Any]):
+    set = dict.__setitem__
+
+
+def reloaded(results: Results, version: str, *, start_again: bool = False) -> Results:
+    cache: Any = Cache()
+    saved_results.save(cache, "key", results)
+    return saved_results.load(cache, "key", Results(version, first_seed=500), start_again=start_again)
+
+
+def test_unchanged_solution_continues_with_new_seeds_and_adds_up() -> None:
+    first = Machine()
+    first.check(30)
+    second = Machine(results=reloaded(first.results, "version"))
+    second.check(30)
+    assert set(first.trials()).isdisjoint(second.trials())
+    assert second.results.tally(TESTS, "TestX2A").trials > first.results.tally(TESTS, "TestX2A").trials
+    assert reloaded(first.results, "version", start_again=True).tallies == {}
+
+
+def test_rare_failure_is_not_forgotten_while_the_solution_is_unchanged() -> None:
+    first = Machine(fails("race", "TestY2B"))
+    first.check()
+    second = Machine(results=reloaded(first.results, "version"))
+    assert second.check().finding == first.screen.finding
+    assert "2C" not in {job.part.name for job in second.jobs}
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
+    first = Machine(fails("race", "TestY2B"))
+    first.check()
+    second = Machine(results=reloaded(first.results, "another"), **({} if is_repaired else {"verdict": first.verdict}))
+    text = text_of(second.check())
+    assert second.trials()[0] == ("race", "TestY2B", 1)
+    assert ("passes now: TestY2B" in text, "FAILED" in text, second.now > 100) == (
+        is_repaired,
+        not is_repaired,
+        is_repaired,
+    )
+
+
+def test_damaged_cache_is_ignored() -> None:
+    fresh, cache = Results("version", 1), Cache(key={"version": "version", "first_seed": "x"})
+    assert saved_results.load(cache, "key", fresh, start_again=False) is fresh  # type: ignore[arg-type]
+
+
+# --- points ---
+
+
+def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
+    text = text_of(Machine(fails("isolated", "TestX2B"), policy=POLICY).check())
+    assert "estimate: 50 of 90 points" in text
+    assert "* not run yet, and worth 30 more: TestX2C, TestY2C and 1 more" in text
+
+
+@pytest.mark.parametrize(
+    ("check", "cause", "changes", "points"),
+    [
+        (TESTS, "lab", {}, 0),
+        (TESTS, "lab", {"scoring": Scoring(20, rule="share")}, 7.5),
+        (ISOLATED, "lab", {"scoring": Scoring(20, rule="share")}, 0),
+        (TESTS, "paper", {}, 10),
+        (TESTS, "paper", {"paper": "fail"}, 0),
+        (TESTS, "paper", {"scoring": Scoring(20, warning_cost=0.1)}, 9),
+        (TESTS, "paper", {"scoring": Scoring(20, warning_cost=0.1), "paper": "off"}, 10),
+        (RACE, "race", {}, 10),
+        (RACE, "race", {"mode": "race"}, 0),
+        (HUNT, "paper", {}, 10),
+        (HUNT, "paper", {"hunt_cost": 0.2}, 8),
+    ],
+)
+def test_finding_costs_what_the_policy_says(check: Any, cause: str, changes: dict[str, Any], points: float) -> None:
+    results = Results("version", 1)
+    for _ in range(3):
+        results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A")))
+    results.add(PARTS[0], check, Outcome(record_of("TestHunt2A" if check == HUNT else "TestX2A", cause=cause)))
+    assert estimate(replace(POLICY, **changes), results, "2A", ["TestX2A"]).points == points
