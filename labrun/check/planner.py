@@ -12,7 +12,7 @@ from labrun.check.jobs import Job
 from labrun.check.results import Finding, Results
 
 MAX_TRIALS = 500  # in a job
-REAL_SECONDS = 15.0  # of a job on real threads, and a guess at a trial there
+REAL_SECONDS = 15.0  # a guess at a trial on real threads
 
 
 @dataclass
@@ -55,12 +55,12 @@ class Planner:
             (self.results.tally(check, test).trials + waiting[test], part, test)
             for part in parts
             for test in self._possible(part, check)
-            if test in graded and (self._cost(check, test) or 0) <= time_left
+            if test in graded and self._cost(check, test) <= time_left
         ]
         if not candidates:
             return None
         _, part, test = min(candidates, key=lambda candidate: candidate[0])
-        return self._job(part, check, [test], self._cost(check, test) or 0)
+        return self._job(part, check, [test], self._cost(check, test))
 
     def repetition(self, finding: Finding, parts: Sequence[Part]) -> Job | None:
         """Plan the trial of a finding in an earlier version of the solution, if it is selected."""
@@ -78,8 +78,10 @@ class Planner:
         return [t for t in part.tests_of(check) if self.impossible.isdisjoint([(TESTS.name, t), (check.name, t)])]
 
     def _more_trials(self, part: Part, check: Check, seconds: float, time_left: float) -> Job | None:
+        if self.untried(part, TESTS):
+            return None  # the costs are not known yet
         costs = {test: self._cost(check, test) for test in self._possible(part, check) if test not in part.scenarios}
-        fitting = {test: cost for test, cost in costs.items() if cost is not None and cost <= time_left}
+        fitting = {test: cost for test, cost in costs.items() if cost <= time_left}
         waiting = self._waiting(check)
         counts = {test: self.results.tally(check, test).trials + waiting[test] for test in fitting}
         tests: list[str] = []
@@ -102,14 +104,14 @@ class Planner:
             tally.next_seed += 1
         return Job(part, check, tuple(trials), seconds) if trials else None
 
-    def _cost(self, check: Check, test: str) -> float | None:
-        """Estimate the seconds of a trial. Return None before the test's first trial in virtual time has ended."""
+    def _cost(self, check: Check, test: str) -> float:
+        """Estimate the seconds of a trial. In virtual time, the test must have had a trial in TESTS."""
         own, plain = self.results.tally(check, test), self.results.tally(TESTS, test)
         if own.trials:
             return own.seconds / own.trials
         if check.name == REAL.name:
             return REAL_SECONDS
-        return check.slowdown * plain.seconds / plain.trials if plain.trials else None
+        return check.slowdown * plain.seconds / plain.trials
 
     def _waiting(self, check: Check) -> Counter[str]:
         return Counter(test for job, tests in self.busy.items() if job.check == check for test in tests)
