@@ -39,6 +39,7 @@ from labgrade.store.intake import NamedInOptions, apply_options, read_class
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.resubmissions import examine_again
 from labgrade.students.matching import find, match
+from labgrade.students.readings import NameReader
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.parts import ALL_PARTS, PARTS
@@ -118,7 +119,11 @@ def _parser() -> argparse.ArgumentParser:
     add = command(_assign, "say from which student of the class list a submission is")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     add("name", metavar="NAME", help="the submission")
-    add("student", metavar="STUDENT", help="the student's ID, e-mail address or name")
+    add("student", metavar="STUDENT", help="the student's ID, e-mail address or name, or the user's number in Canvas")
+
+    add = command(_accept, "count a submission that Moodle lists as a draft or as no submission")
+    add("out", type=Path, metavar="OUT", help="the folder with the results")
+    add("names", nargs="+", metavar="NAME", help="as for explain")
 
     add = command(_status, "show the progress of a grading that runs or has stopped")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
@@ -244,8 +249,9 @@ def _regrade(options: argparse.Namespace) -> None:
     out = options.out.absolute()
     roster = load_roster(out)
     stored = {s.name: s for s in (decisions.find_stored(out, name, roster) for name in options.names)}
+    read = NameReader(roster, read_submissions(out).values())
     with disk_errors(out):
-        submissions = [examine_again(s, options.file) for s in stored.values()]
+        submissions = [examine_again(s, read, options.file) for s in stored.values()]
     grade_class(GradesFolder(out, anew=True), submissions, read_grading(out)[0], roster, _runner(options))
 
 
@@ -259,6 +265,10 @@ def _remove(options: argparse.Namespace) -> None:
 
 def _assign(options: argparse.Namespace) -> None:
     decisions.assign(options.out.absolute(), options.name, options.student)
+
+
+def _accept(options: argparse.Namespace) -> None:
+    decisions.accept(options.out.absolute(), options.names)
 
 
 def _status(options: argparse.Namespace) -> None:

@@ -1,13 +1,14 @@
-"""The commands `remove` and `assign`, which store the staff's decisions about submissions."""
+"""The commands `remove`, `accept` and `assign`, which store the staff's decisions about submissions."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.base.wording import listed, shown
 from labgrade.commands.grade import return_class
+from labgrade.platforms.common import Status
 from labgrade.store.grades_folder import (
     read_grading,
     read_submissions,
@@ -15,6 +16,7 @@ from labgrade.store.grades_folder import (
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
 
@@ -35,22 +37,63 @@ def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
 def remove(out: Path, names: Sequence[str]) -> None:
     """Leave submissions out of all results, until their files change or `regrade` names them."""
     roster = load_roster(out)
-    removed = {s.name: s.deciding(removed=True) for s in (find_stored(out, name, roster) for name in names)}
+    found = [find_stored(out, name, roster) for name in names]
+    removed = {s.name: s.deciding(removed=True, answered_status=_open_status(s, roster)) for s in found}
     if all(s.decisions.removed or name in removed for name, s in read_submissions(out).items()):
         raise GradingError(f"no submission would be left: delete the folder {out} instead")
     print(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
     return_class(out, roster, list(removed.values()))
 
 
+def accept(out: Path, names: Sequence[str]) -> None:
+    """Count submissions that the platform lists as not handed in, until their files or their status change."""
+    roster = load_roster(out)
+    accepted = {}
+    for s in (find_stored(out, name, roster) for name in names):
+        if not (status := _open_status(s, roster)):
+            raise GradingError(
+                f"the class list has {s.name} neither as a draft nor as no submission: nothing to accept"
+            )
+        accepted[s.name] = s.deciding(removed=False, answered_status=status)
+    print(f"accepted {listed(list(accepted))}; `remove` leaves a submission out")
+    return_class(out, roster, list(accepted.values()))
+
+
+def _open_status(s: Submission, roster: Roster | None) -> Status:
+    """The status of a submission that is not handed in according to the platform; "" for any other one."""
+    status = match([s], roster).status(s)
+    return "" if status == "submitted" else status
+
+
 def assign(out: Path, name: str, student: str) -> None:
-    """Decide that a submission is from the student with this ID, e-mail address or name."""
+    """Decide that a submission is from the student with this ID, e-mail address or name, or from a platform's user."""
     roster = load_roster(out)
     s = find_stored(out, name, roster)
+    called = Lookup(roster).called(student) if roster else []
+    if senders := _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)}):
+        print(f"{listed(list(senders))} is from the user {min(senders.values())} from now on")
+        return_class(out, roster, [s.deciding(senders=tuple((dict(s.decisions.senders) | senders).items()))])
+        return
     if not roster:
         raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
-    found = {x.who: x.label_with_row for x in Lookup(roster).called(student)}
+    found = {x.who: x.label_with_row for x in called}
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{shown(student)} fits {who}: write the student's whole ID, e-mail address or name")
     print(f"{s.name} is from {found.popitem()[1]} from now on")
     return_class(out, roster, [s.deciding(assigned=student)])
+
+
+def _senders(s: Submission, roster: Roster | None, numbers: Collection[str]) -> dict[str, str]:
+    """The files of a submission whose names have several readings, each with the one of `numbers` that it may have.
+
+    Raises GradingError if such a file is certainly from a platform, and still has no sender.
+    """
+    read = NameReader(roster, [])  # without earlier decisions, which the staff may correct
+    unclear = {path.name: names for path in s.paths if len(names := read.remaining(path.name)) > 1}
+    senders = {file: name.id for file, names in unclear.items() for name in names if name.id in numbers}
+    for file in () if senders else NameReader(roster, [s]).unclear_files(s):
+        if all(name.platform for name in unclear[file]):
+            choices = " or ".join(name.id for name in unclear[file])
+            raise GradingError(f"{shown(file)} is from the user {choices}: write one of these numbers")
+    return senders

@@ -14,6 +14,8 @@ from pathlib import Path
 
 from labgrade.base.policy import Grading
 from labgrade.base.wording import shown_path
+from labgrade.platforms.common import HandedInFile
+from labgrade.results.changes import read_scores
 from labgrade.results.grades import read_grades
 from labgrade.results.pages.rendering import load_templates
 from labgrade.results.publish import publish
@@ -33,9 +35,11 @@ from labgrade.store.grades_folder import (
 from labgrade.store.intake import with_facts
 from labgrade.store.kept_roster import keep_roster
 from labgrade.students.matching import match
+from labgrade.students.open_questions import open_question
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
-from labgrade.submissions.submission import Submission
+from labgrade.submissions.submission import Submission, unexamined
 
 
 def grade_class(
@@ -50,7 +54,7 @@ def grade_class(
     load_templates()  # errors come now, and not after hours
     if roster:
         ScoreColumn(roster, grading.assignment)
-    out, before = folder.out, read_submissions(folder.out)
+    out, before, scores = folder.out, read_submissions(folder.out), read_scores(folder.out)
     with open_batch(folder, submissions, grading, roster) as batch:
         graded_class = batch.graded_class
         if roster and keep_roster(out, roster):
@@ -68,7 +72,7 @@ def grade_class(
         results = _publish(graded_class)
         shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
         table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
-        print(*table, *return_grades(out, results), sep="\n")
+        print(*table, *return_grades(out, results, scores), sep="\n")
     print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
@@ -80,11 +84,9 @@ def return_class(
     `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
     """
     load_templates()
+    scores = read_scores(out)
     if old_releases.is_first_release(read_settings(out)):
-        grades, grading = read_grades(out)
-        submissions = {name: Submission(Path(g.path), name) for name, g in grades.items()}
-        results = ClassResults(grading, submissions, grades, roster, match(submissions.values(), roster))
-        print(*return_grades(out, results), sep="\n")
+        print(*return_grades(out, _results_of_first_release(out, roster), scores), sep="\n")
     else:
         grading, tests = read_grading(out)
         if roster:
@@ -96,9 +98,22 @@ def return_class(
         with open_class(GradesFolder(out), grading, tests, roster) as graded_class:
             if is_current:
                 _trust_class_list(graded_class)
-            print(*_notes_on_class_list(graded_class), *return_grades(out, _publish(graded_class)), sep="\n")
+            notes = [*_notes_on_class_list(graded_class), *graded_class.news]
+            print(*notes, *return_grades(out, _publish(graded_class), scores), sep="\n")
     if roster:
         keep_roster(out, roster)
+
+
+def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
+    """Its folder has only the grades, and cannot keep the answer to a question."""
+    (grades, grading), read = read_grades(out), NameReader(roster, [])
+    paths = {name: Path(g.path) for name, g in grades.items()}
+    submissions = {name: unexamined(name, [HandedInFile(path, read(path.name))]) for name, path in paths.items()}
+    matches = match(submissions.values(), roster)
+    for name, s in submissions.items():
+        if question := open_question(s, matches, shown_path(out)):
+            grades[name].withheld = f"{question}. Before that, repeat the `grade` command of this older release"
+    return ClassResults(grading, submissions, grades, roster, matches)
 
 
 def _notes_on_class_list(graded_class: GradedClass) -> list[str]:
@@ -119,7 +134,7 @@ def _publish(graded_class: GradedClass) -> ClassResults:
 
 
 def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster: Roster) -> None:
-    """Mark the changed submissions. Mark new ones, too, if the list is Moodle's: its "No submission" is never late."""
+    """Mark the changed submissions. Mark new ones, too, if the list describes each student's last attempt."""
     for graded in batch.graded:
         s = graded.submission
         is_changed = s.name in before and not s.has_same_files(before[s.name])

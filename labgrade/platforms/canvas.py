@@ -25,6 +25,7 @@ class Canvas(Platform):
     numbers_uploads = marks_late_files = True
     user_column = "id"
     list_name = "gradebook"
+    place_of_maximum = 'the row "Points Possible"'
 
     def readings(self, text: str) -> list[ExportName]:
         """A group's name may end in a number, and a student's name for a file may begin with one.
@@ -71,7 +72,8 @@ class Canvas(Platform):
 
     def has_exported(self, table: ClassList) -> bool:
         """People delete the row "Points Possible" before they sort a gradebook. Its titles remain."""
-        return bool(table.points_possible) or {"ID", "SIS Login ID", "Section"} <= set(table.titles)
+        titles = set(table.titles)
+        return bool(table.points_possible or ({"ID", "Section"} <= titles and {"SIS User ID", "SIS Login ID"} & titles))
 
     def is_test_student(self, name: str) -> bool:
         return name in ("Student, Test", "Test Student")  # the second from two columns

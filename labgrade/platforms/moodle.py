@@ -30,8 +30,9 @@ COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 
 class Moodle(Platform):
     name, title = "moodle", "Moodle"
-    exports_folders = numbers_groups = keeps_full_names = lists_status = True
+    exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = True
     list_name = "grading worksheet"
+    place_of_maximum = 'the column "Maximum grade"'
 
     def readings(self, text: str) -> list[ExportName]:
         if not (found := FILE_NAME.fullmatch(text)):

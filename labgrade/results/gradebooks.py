@@ -67,7 +67,10 @@ def scores_of_students(
         if not found or column.is_excused(student):
             continue
         if len(found) < len(names) or len({g.score for g in found}) > 1:
-            advice.append(f"{student.label_with_row} has no score yet: it may be that of {' or '.join(names)}")
+            answer = "`remove` those that should not count"
+            advice.append(
+                f"{student.label_with_row} has no score yet: it may be that of {' or '.join(names)}. {answer}"
+            )
             continue
         try:
             cells[student] = column.cell(student, found[0].score, found[0].max_score)

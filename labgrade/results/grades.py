@@ -12,6 +12,7 @@ from __future__ import annotations
 import itertools
 import json
 import re
+import shlex
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -24,6 +25,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.wording import listed, shown_path
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
+from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Key, Stage
 from labrun.parts import part_of
@@ -184,11 +186,13 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
 
 
 def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
-    s = graded.submission
+    s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
+    if question := open_question(s, graded_class.matches, shlex.quote(out)):
+        return question
     if s.undecided:
-        command = f"regrade {shown_path(graded_class.out)} {s.name} --file FILE"
+        command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
         return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "its hunt has not run. Run `grade` again"
@@ -241,6 +245,11 @@ def could_not_be_graded(g: Grade) -> bool:
     causes = {failure.cause for t in g.tests for failure in t.failures if failure.cause != "not_run"}
     cannot_run = causes and causes <= CANNOT_RUN and not any(t.passed for t in g.tests)
     return is_finished(g) and bool(g.reason or cannot_run)
+
+
+def has_score(g: Grade) -> bool:
+    """Whether a submission's score is final. The number in `score` of any other one must not count."""
+    return is_finished(g) and not g.withheld and not could_not_be_graded(g)
 
 
 def paper_summary(g: Grade) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -20,7 +20,7 @@ from labgrade.results.grades import (
     read_grades,
 )
 from labgrade.students.matching import Matches
-from labgrade.students.roster import Roster
+from labgrade.students.roster import Roster, Student
 from labrun.trials_table import counted, shown_seeds, table
 
 MESSAGE = 200  # the most characters of a message in a table
@@ -47,7 +47,7 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Sequence[str
     titles = [test.removeprefix("Test") for test in tests]
     rows = [["submission", *["student"] * named, "score", *titles, *["paper"] * paper, ""]]
     for g in grades:
-        score = "none" if could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
+        score = "none" if g.withheld or could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
         remarks = "; ".join(filter(None, [g.lateness, first_failure(g)[:MESSAGE]]))
         rows.append([g.name, *[g.names[:NAMES]] * named, score, *counts, *[paper_summary(g) or "-"] * paper, remarks])
@@ -132,6 +132,7 @@ class Agenda:
     to_contact: Sequence[Message] = ()
     missing: Sequence[Message] = ()
     similar: Sequence[Sequence[str]] = ()
+    from_partners: Sequence[str] = ()  # scores that students get because of their group
 
 
 def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
@@ -139,6 +140,7 @@ def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
     missing = f"{counted(len(agenda.missing), 'student')} without a submission"
     sections = {
         "questions": agenda.questions,
+        "scores from a partner or a group": agenda.from_partners,
         "write to these students, who have no score": [f"{_address(m)}: {m.text}" for m in agenda.to_contact],
         missing: list(map(_address, agenda.missing)),
         "the same code except for names, comments and layout": list(map(listed, agenda.similar)),
@@ -164,9 +166,24 @@ def ungraded_submissions(grades: Iterable[Grade], matches: Matches) -> list[Mess
     return found
 
 
-def missing_submissions(roster: Roster | None, matches: Matches) -> list[Message]:
-    """The messages for the students to whom no submission can belong."""
+def scores_from_partners(names: Iterable[str], matches: Matches) -> list[str]:
+    """A line for each of these submissions whose score goes to students whom its file does not name."""
+    lines = []
+    for name in names:
+        if partners := matches.partners(name):
+            group, authors = f"the group {partners[0].group_cell!r}", matches.authors[name]
+            source = f"{_labels(authors)} of {group}" if authors else group
+            lines.append(f"{_labels(partners)}: from {source} ({name})")
+    return lines
+
+
+def _labels(students: Iterable[Student]) -> str:
+    return ", ".join(dict.fromkeys(student.label for student in students))
+
+
+def missing_submissions(roster: Roster | None, matches: Matches, excused: Collection[Student] = ()) -> list[Message]:
+    """The messages for the students to whom no submission can belong, and who are not excused."""
     students = {student.who: student for student in reversed(roster.students)} if roster else {}
     missing = [x for who, x in students.items() if not matches.submissions[who] and who not in matches.in_doubt]
-    missing.sort(key=lambda student: student.row)
+    missing = sorted(set(missing) - set(excused), key=lambda student: student.row)
     return [Message("", x.label, (x.email,) if x.email else (), NOTHING_RECEIVED) for x in missing]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labgrade.base.policy import Grading
@@ -12,14 +12,15 @@ from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed, shown_path
 from labgrade.platforms import PLATFORMS
 from labgrade.results import gradebooks
+from labgrade.results.changes import WrittenScores, describe_changes, read_scores
 from labgrade.results.feedback_files import write_feedback
-from labgrade.results.grades import Grade, could_not_be_graded, is_finished
+from labgrade.results.grades import Grade, has_score, is_finished
 from labgrade.results.pages import write_pages
-from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, ungraded_submissions
+from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, scores_from_partners, ungraded_submissions
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matching import Matches
-from labgrade.students.roster import Roster
+from labgrade.students.roster import Roster, Student
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
@@ -42,45 +43,69 @@ class ClassResults:
         settled = [g for g in self.grades.values() if is_finished(g) and not g.withheld]
         return [g for g in settled if not self.roster or g.name in self.matches.students]
 
+    @property
+    def excused(self) -> dict[Student, str]:
+        """The students whom the class list excuses from the assignment, each with the cell that says so."""
+        if not self.roster:
+            return {}
+        column = ScoreColumn(self.roster, self.grading.assignment)
+        return {x: self.roster.cell(x.row, column.index) for x in self.roster.students if column.is_excused(x)}
 
-def return_grades(out: Path, results: ClassResults) -> list[str]:
-    """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError."""
+
+def return_grades(out: Path, results: ClassResults, before: WrittenScores | None = None) -> list[str]:
+    """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError.
+
+    `before` are the scores that the folder had when the command began.
+    """
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
     similar = alike({name: s.outlines for name, s in results.submissions.items()})
+    optional = [own_file(out, name) for name in (*PLATFORM_CSV.values(), FEEDBACK_ZIP)]
     with disk_errors(out):
+        existing = [file for file in optional if file.exists()]
         uploads, by_hand = _write_scores(out, results)
         agenda = Agenda(
             questions=[*matches.questions, *_questions(results), *by_hand],
             to_contact=ungraded_submissions(grades, matches),
-            missing=missing_submissions(results.roster, matches),
+            missing=missing_submissions(results.roster, matches, results.excused),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
+            from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
         )
         write_pages(out, grades, results.grading, agenda)
         uploads += _write_feedback(out, results)
+        uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]
     if agenda.questions:
         uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
-    return [*agenda_lines(agenda, grades), "", *uploads]
+    changes = [f"  {line}" for line in describe_changes(before, read_scores(out))]
+    return [*agenda_lines(agenda, grades), *(["", "changed scores:", *changes] if changes else []), "", *uploads]
+
+
+def _why_deleted(file: Path, results: ClassResults) -> str:
+    has_successor = results.roster and results.roster.platform and file.suffix == ".csv"
+    why = f"with the platform's own class list, {SCORES} replaces it" if has_successor else "it would be empty now"
+    return f"deleted {file}, so that nobody uploads outdated results: {why}"
 
 
 def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str]]:
     """Write the files with scores that fit the class list. Return what to upload, and what to enter by hand."""
     roster = results.roster
-    scores = {g.name: g for g in results.final if not could_not_be_graded(g)}
+    scores = {g.name: g for g in results.final if has_score(g)}
     uploads, by_hand = _write_for_class_list(out, roster, results, scores) if roster else ([], [])
     if roster and roster.platform:
         scores = {}
     # Without the platform's own list, the numbers in the names of its files identify the students
-    own = [g for g in scores.values() if g.id and not results.submissions[g.name].decisions.assigned]
-    numbers = Counter((g.platform, g.id) for g in results.grades.values())
+    may_have_groups_number = {name for name, s in results.submissions.items() if s.platform.numbers_groups}
+    of_groups = may_have_groups_number & results.matches.named_after_group
+    own = [g for g in scores.values() if g.id and g.name not in of_groups]
+    own = [g for g in own if not results.submissions[g.name].decisions.assigned]
+    numbers = Counter((g.platform, g.id) for g in results.grades.values() if g.name not in of_groups)
     if twice := [g.name for g in own if g.platform and numbers[g.platform, g.id] > 1]:
         by_hand.append(
             f"{listed(twice)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
         own = [g for g in own if g.name not in twice]
     for platform in PLATFORMS:
-        of_groups = results.matches.named_after_group if platform.numbers_groups else set()
-        grades = [g for g in own if g.platform == platform.name and g.name not in of_groups]
+        grades = [g for g in own if g.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
         uploads += gradebooks.write_for_platform(file, platform, grades, results.grading)
     return uploads, by_hand
@@ -92,13 +117,43 @@ def _write_for_class_list(
     column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
     cells, by_hand = gradebooks.scores_of_students(roster, column, results.matches, scores)
     gradebooks.write_scores(file, roster, column, cells)
+    excused = _notes_on_excused(roster, results.excused)
     if not cells:
-        return [f"no student has a score in {file}"], by_hand
+        return [f"no student has a score in {file}", *excused], by_hand
     what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
     scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
     what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
-    zeros = [f"{x.label} ({x.participant})" for x, cell in cells.items() if cell == "0"]
-    return [f"upload {file}: {what}", *roster.platform.advice_on_zeros(zeros)], by_hand
+    platform = roster.platform
+    if not all(map(column.maximum, cells)):
+        points = max(g.max_score for g in scores.values())
+        what += f", out of the lab's {points:g} points"
+        if platform:
+            by_hand.append(
+                f"{roster.file} lacks the assignment's maximum, so the scores are out of {points:g}: download the "
+                f"{platform.list_name} again, keep {platform.place_of_maximum}, and pass it to `return` with --roster"
+            )
+        else:
+            what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
+    lines = [f"upload {file}: {what}", *excused]
+    if locked := list(filter(column.is_locked, cells)):
+        lines.append(
+            f"{platform.title} will skip the scores of {', '.join(map(_with_identifier, locked))}, because their "
+            "grades are locked or overridden in its gradebook. Unlock them first, or the feedback will differ"
+        )
+    zeros = [_with_identifier(student) for student, cell in cells.items() if cell == "0"]
+    return [*lines, *platform.advice_on_zeros(zeros)], by_hand
+
+
+def _with_identifier(student: Student) -> str:
+    return f"{student.label} ({student.participant})"
+
+
+def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[str]:
+    if not excused:
+        return []
+    names = ", ".join(f"{student.label} ({cell})" for student, cell in excused.items())
+    answer = "To give a score, clear the cell and pass the list to `return`"
+    return [f"no row for {names}: {roster.file} excuses them from this assignment. {answer}"]
 
 
 def _write_feedback(out: Path, results: ClassResults) -> list[str]:
@@ -109,6 +164,9 @@ def _write_feedback(out: Path, results: ClassResults) -> list[str]:
     lines = [f"then upload {own_file(out, FEEDBACK_ZIP)}: the feedback pages of {counted(len(zipped), 'submission')}"]
     if others := [s.name for s in submissions if s.name not in zipped]:
         lines.append(f"the zip lacks {listed(others)}: send the pages in {own_file(out, FEEDBACK)} yourself")
+    matches = results.matches  # a platform gives a page to the whole group only if the group has handed the file in
+    if own := [name for name in zipped if matches.partners(name) and name not in matches.named_after_group]:
+        lines.append(f"partners do not get the pages of {listed(own)} from the zip: send them yourself")
     return lines
 
 
@@ -120,23 +178,26 @@ def _questions(results: ClassResults) -> Iterator[str]:
     if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
         yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
-        yield from questions_about_lateness(results.submissions.values(), results.matches)
+        yield from questions_about_lateness(
+            [results.submissions[g.name] for g in results.grades.values() if not g.withheld], results.matches
+        )
     if groups := [name for name, s in results.submissions.items() if _may_be_of_unknown_group(s, results.matches)]:
         yield (
-            f"{listed(groups)}: the name in the file is not the student's. If it is a group's, pass the groups with "
-            "--groups, so that all members get the score"
+            f"{listed(groups)}: the name in the file is not the student's. If it is a group's, pass the current "
+            "groups to `return` with --groups, so that all members get the score. Otherwise `assign` it"
         )
 
 
 def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
     """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
-    students = matches.students.get(s.name, ())
-    if (
-        not s.platform
-        or s.platform.numbers_groups
-        or s.decisions.assigned
-        or not students
-        or any(student.group for student in students)
-    ):
+    authors = matches.authors.get(s.name, ())
+    if not s.platform or s.platform.numbers_groups or s.decisions.assigned or s.name in matches.named_after_group:
         return False
-    return all(x.name and not any(word in letters(s.student) for word in words(x.name)) for x in students)
+    return bool(authors) and not any(_is_spelled(student, s.student) for student in authors)
+
+
+def _is_spelled(student: Student, name: str) -> bool:
+    """Whether a name in a file from Canvas is a student's. Only Canvas's own list must have all of its words."""
+    if student.canvas_id and student.name:
+        return letters(name) in map("".join, replace(student, ids=(), email="").names_in_files)
+    return not student.name or any(word in letters(name) for word in words(student.name))

@@ -92,7 +92,7 @@ def open_class(
     """Lock a grades folder, add or renew `submissions` in it, and count its trials. Raises GradingError."""
     with contextlib.closing(folder):
         with disk_errors(folder.out):
-            everybody = folder.begin(submissions, grading, tests)
+            everybody = folder.begin(submissions, grading, tests, roster)
         by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
         yield GradedClass(folder.out, grading, list(tests), by_name, roster, folder.news)
 

@@ -27,8 +27,11 @@ from labgrade.base.wording import shown_path
 from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
+from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now, reread
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
 from labgrade.store.trial_results import Graded
+from labgrade.students.readings import NameReader
+from labgrade.students.roster import Roster
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
@@ -94,12 +97,13 @@ def read_grading(out: Path) -> tuple[Grading, list[str]]:
 
 def read_submissions(out: Path) -> dict[str, Submission]:
     """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
-    return {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
+    found = _read_descriptions(out, out.glob("*/submission.json"))
+    return {s.name: old_releases.with_replaced_upload(s, read_earlier_attempts(out, s.name)) for s in found}
 
 
-def read_earlier_attempts(out: Path, name: str) -> list[Submission]:
+def read_earlier_attempts(out: Path, name: str) -> Iterator[Submission]:
     """The submissions that have been graded under a name before the current one."""
-    return list(_read_descriptions(out, (out / name).glob("earlier-*/submission.json")))
+    return _read_descriptions(out, (out / name).glob("earlier-*/submission.json"))
 
 
 def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[Submission]:
@@ -142,7 +146,9 @@ class GradesFolder:
         self.news: list[str] = []  # changes that a person should know about
         self._held = contextlib.ExitStack()
 
-    def begin(self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str]) -> list[Graded]:
+    def begin(
+        self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str], roster: Roster | None = None
+    ) -> list[Graded]:
         """Begin a grading, or go on with one. Returns `submissions` and the others that have results here.
 
         Raises GradingError if the folder is in use, or has the results of another grading.
@@ -160,9 +166,11 @@ class GradesFolder:
         own_tests = describe_own_tests(grading.tests)
         submissions = [replace(s, own_tests=own_tests) for s in submissions]
         graded = [self._begin_one(s, not_graded_now.pop(s.name, None), settings) for s in submissions]
-        others = [read_results(self.out, s, settings) for s in not_graded_now.values() if not s.decisions.removed]
+        read = NameReader(roster, [*submissions, *not_graded_now.values()])
+        current = [self._follow_class_list(s, roster, read) for s in not_graded_now.values()]
+        others = [read_results(self.out, s, settings) for s in current if not s.decisions.removed]
         for other in others:
-            other.outdated = why_outdated(other) or changed_own_tests(other.submission.own_tests, own_tests)
+            other.outdated = why_outdated(other, read) or changed_own_tests(other.submission.own_tests, own_tests)
         return graded + others
 
     def close(self) -> None:
@@ -192,6 +200,15 @@ class GradesFolder:
                     "give another --out, or remove it"
                 )
         return known
+
+    def _follow_class_list(self, stored: Submission, roster: Roster | None, read: NameReader) -> Submission:
+        s = stored
+        if is_handed_in_now(s, roster):
+            s = brought_back(s)
+            self.news.append(BACK.format(s.name))
+        if (s := reread(s, read)) != stored:
+            store_submission(self.out, s)
+        return s
 
     def _begin_one(self, submission: Submission, before: Submission | None, settings: dict[str, Any]) -> Graded:
         name, folder = submission.name, self.out / submission.name

@@ -11,13 +11,15 @@ from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.base.wording import listed, shown
+from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now
 from labgrade.store.grades_folder import RESERVED, disk_errors, read_submissions
 from labgrade.store.resubmissions import continued, is_older_attempt, with_known_names
 from labgrade.students.lateness import is_late
 from labgrade.students.matching import Matches, find, match
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.submissions.archives import kind_by_name, names_in_zip
-from labgrade.submissions.export_names import parse_name, without_suffix
+from labgrade.submissions.export_names import ReadName, without_suffix
 from labgrade.submissions.safe_copy import is_ignored
 from labgrade.submissions.submission import Submission, look
 
@@ -40,12 +42,16 @@ def read_class(
     """
     if missing := [path for path in paths if not os.path.lexists(path)]:
         raise GradingError(f"there is no file or folder {listed(missing)}: check the paths. Nothing was graded")
-    selected, notes = _select_submissions(paths, [*others, out])
+    earlier = read_submissions(out)
+    read = NameReader(roster, earlier.values())
+    selected, notes = _select_submissions(paths, [*others, out], read)
     if not selected:
         raise GradingError(f"there is no submission to grade: {notes[0]}")
-    earlier = read_submissions(out)
+    for name in [name for name, s in earlier.items() if is_handed_in_now(s, roster)]:
+        earlier[name] = brought_back(earlier[name])
+        notes.append(BACK.format(name))
     with disk_errors(out):
-        found = look(selected, reserved=(*RESERVED, *earlier))
+        found = look(selected, (*RESERVED, *earlier), read)
         first = found[0]
         if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
             doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"
@@ -93,7 +99,7 @@ def _with_stored(found: Sequence[Submission], stored: Mapping[str, Submission]) 
     return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.decisions.removed]
 
 
-def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tuple[list[Path], list[str]]:
+def _select_submissions(paths: Sequence[str], others: Iterable[Path], read: ReadName) -> tuple[list[Path], list[str]]:
     """The paths that are submissions, and notes about those that are not. Raises GradingError.
 
     `others` are files and folders of the course, such as the policy, that may lie among the submissions.
@@ -105,11 +111,11 @@ def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tu
     for path in (Path(os.path.abspath(path)) for path in paths):
         if is_ignored(path.name) or path.resolve() in not_submissions or (path / "grading.json").is_file():
             left_out.append(path)
-        elif parse_name(path.name).who is None and (export := _students_in(path)):
+        elif read(path.name).who is None and (export := _students_in(path, read)):
             exports.append((path, *export))
         else:
             found.append(path)
-    students = {parse_name(path.name).who for path in found}
+    students = {read(path.name).who for path in found}
     for path, inside, below in exports:
         if not inside <= students:  # otherwise it lies beside its unpacked files
             folder, what_to_do = path, "name the files in it,"
@@ -122,7 +128,7 @@ def _select_submissions(paths: Sequence[str], others: Iterable[Path] = ()) -> tu
     return found, [f"left out, because they are no submissions: {names}"] if left_out else []
 
 
-def _students_in(path: Path) -> tuple[set[object], str] | None:
+def _students_in(path: Path, read: ReadName) -> tuple[set[object], str] | None:
     """The students of an export, and the folder in it that holds their files; None if `path` is no export."""
     names: list[str] = []
     if path.is_dir():
@@ -130,8 +136,8 @@ def _students_in(path: Path) -> tuple[set[object], str] | None:
     elif kind_by_name(path.name) == "zip":
         names = names_in_zip(path)
     for depth in (0, 1):
-        parts = [parts for name in names if len(parts := name.split("/")) > depth and parse_name(parts[depth]).who]
-        students: set[object] = {parse_name(p[depth]).who for p in parts}
+        parts = [parts for name in names if len(parts := name.split("/")) > depth and read(parts[depth]).who]
+        students: set[object] = {read(p[depth]).who for p in parts}
         if len(students) > 1:
             return students, "" if depth == 0 else parts[0][0]
     return None

@@ -12,7 +12,7 @@ on. The missing trials run isolated, so they also confirm the others; further on
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -66,6 +66,13 @@ def settings_to_keep(settings: dict[str, Any]) -> dict[str, Any]:
 
 def _former_confirm(settings: dict[str, Any]) -> int:
     return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
+
+
+def with_replaced_upload(s: Submission, earlier_attempts: Iterable[Submission]) -> Submission:
+    """Add the number of the upload that `regrade --file` has replaced, which the fourth release did not store."""
+    if not (s.has_substitute and s.platform.numbers_uploads) or s.upload:
+        return s
+    return s.deciding(replaced_upload=max((old.upload for old in earlier_attempts if old.id == s.id), default=0))
 
 
 def results_of(submission: Submission, folder: Path, settings: dict[str, Any]) -> Graded:

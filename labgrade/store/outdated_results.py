@@ -10,7 +10,9 @@ from pathlib import Path
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.wording import listed
+from labgrade.store.class_list_changes import is_misread
 from labgrade.store.trial_results import Graded
+from labgrade.submissions.export_names import ReadName
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
@@ -19,10 +21,12 @@ from labgrade.submissions.submission_copy import copy_submission
 CHANGED = "its files have changed"
 
 
-def why_outdated(graded: Graded) -> str:
+def why_outdated(graded: Graded, read: ReadName) -> str:
     """Compare a stored submission with the disk. Return what has changed; "" if nothing has, or its files are gone."""
     s = graded.submission
-    files = s.files_on_disk()
+    if is_misread(s, read):
+        return "the class list has changed the reading of its file names"
+    files = s.files_on_disk(read)
     if s.reason or not files:
         return ""
     if files[-1].name.late != s.export_name.late:

@@ -13,7 +13,7 @@ from labgrade.platforms.common import HandedInFile
 from labgrade.store.grades_folder import read_earlier_attempts
 from labgrade.students.matching import match
 from labgrade.students.roster import Roster
-from labgrade.submissions.export_names import group_files, names_a_person, parse_name
+from labgrade.submissions.export_names import ReadName, group_files, names_a_person
 from labgrade.submissions.last_attempt import last_attempt, newest_upload
 from labgrade.submissions.submission import Submission, examine
 
@@ -47,7 +47,7 @@ def with_known_names(
         for s in (s for s in found if s.name not in names):
             free = [known for known in earlier.values() if fits(s, known) and known.name not in names.values()]
             if free:
-                names[s.name] = min(free, key=lambda known: known.digest != s.digest).name
+                names[s.name] = min(free, key=lambda known: (known.path != s.path, known.digest != s.digest)).name
     return [replace(s, name=names.get(s.name, s.name)) for s in found]
 
 
@@ -60,14 +60,14 @@ def continued(s: Submission, before: Submission | None) -> Submission:
     return _with_decisions_of(before, s)
 
 
-def examine_again(stored: Submission, file: str | None = None) -> Submission:
+def examine_again(stored: Submission, read: ReadName, file: str | None = None) -> Submission:
     """Examine the files of a stored submission as they are now. Raises GradingError.
 
     `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
     """
-    files = stored.files_on_disk()
+    files = stored.files_on_disk(read)
     if file and not (files and last_attempt(files).rivals_of(file)):
-        files = _replacing_files(stored, Path(os.path.abspath(file)))
+        files = _replacing_files(stored, Path(os.path.abspath(file)), read)
     if not files:
         raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
     rejected = set(stored.decisions.rejected)
@@ -77,7 +77,7 @@ def examine_again(stored: Submission, file: str | None = None) -> Submission:
     s = _with_decisions_of(stored, examine(stored.name, files, stored.decisions))
     if s.upload < stored.upload:  # Canvas accepts feedback only for a file of the last attempt
         s = s.deciding(replaced_upload=stored.upload)
-    if s.platform or (s.path == stored.path and not stored.platform):
+    if s.platform or (s.path == stored.path and not stored.has_substitute):
         return s
     # The file's name does not tell whose it is, or that Canvas has marked the submission as late
     if not stored.platform and not s.decisions.assigned:
@@ -87,10 +87,10 @@ def examine_again(stored: Submission, file: str | None = None) -> Submission:
     return replace(s, platform=stored.platform, student=stored.student, id=stored.id)
 
 
-def _replacing_files(stored: Submission, file: Path) -> list[HandedInFile]:
+def _replacing_files(stored: Submission, file: Path, read: ReadName) -> list[HandedInFile]:
     if not file.exists():
         raise GradingError(f"--file {shown(file.name)}: there is no such file, and {stored.name} has no such Raft")
-    (files,) = group_files([file], parse_name)
+    (files,) = group_files([file], read)
     name = files[-1].name
     if name.platform and stored.platform and name.id != stored.id:
         raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")

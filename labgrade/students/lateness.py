@@ -32,15 +32,23 @@ def questions_about_lateness(submissions: Iterable[Submission], matches: Matches
         students = matches.students.get(s.name, ())
         is_told = any(student.late is not None for student in students)
         if s.late and (doubt := _reason_to_be_in_time(s, students)):
-            yield f"{s.name} counts as late, but {doubt}: decide with --on-time or --late"
+            yield f"{s.name} counts as late, but {doubt}: decide with `return --on-time NAME` or `--late NAME`"
         elif is_told and s.is_newer_than_list:
             newer.append(s.name)
-        elif not is_told and not s.platform.marks_late_files and any(student.has_due_date for student in students):
+        elif not is_told and not s.platform.marks_late_files and any(map(_has_deadline, students)):
             without_time.append(s.name)
     if newer:
         yield f"{listed(newer)} came after the class list, which tells who was late: pass a current one to `return`"
     if without_time:
-        yield f"the class list has no time in a column Submitted for {listed(without_time)}: these count as in time"
+        yield (
+            f"the class list has no time of submission for {listed(without_time)}: these count as in time. Decide with "
+            "`return --late NAME` or `--on-time NAME`, or add the times in a column Submitted"
+        )
+
+
+def _has_deadline(student: Student) -> bool:
+    """Whether the class list would tell a student's lateness if it knew of the submission."""
+    return student.has_due_date or student.status == "no submission"
 
 
 def _reason_to_be_in_time(s: Submission, students: Sequence[Student]) -> str:

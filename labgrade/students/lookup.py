@@ -22,6 +22,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from labgrade.base.spelling import letters, words
+from labgrade.platforms.common import ExportName
 from labgrade.students.roster import Roster, Student
 from labgrade.students.roster_columns import KINDS
 from labgrade.submissions.export_names import GENERAL, names_a_person, without_suffix
@@ -36,7 +37,8 @@ class Clue(NamedTuple):
 
     text: str
     students: Sequence[Student]
-    is_group: bool = False  # whether the students are the members of the group with this name
+    is_group: bool = False  # whether a platform has named the file after the group of these students
+    is_personal: bool = True  # whether the text stands for the students themselves, and not for their group
     is_guess: bool = False  # whether the text is only a part of their names
 
 
@@ -48,6 +50,8 @@ class Lookup:
         self._by_words: dict[tuple[str, ...], list[Student]] = defaultdict(list)
         self._by_letters: dict[str, list[Student]] = defaultdict(list)
         self._by_group: dict[str, list[Student]] = defaultdict(list)
+        self._by_group_cell: dict[str, list[Student]] = defaultdict(list)  # Canvas writes "team1" for "Team 1"
+        self._has_user_numbers = any(student.canvas_id for student in roster.students)
         for student in roster.students:
             for name in student.names_in_files:
                 self._by_words[name].append(student)
@@ -55,26 +59,47 @@ class Lookup:
                 self._by_letters[joined].append(student)
             if student.group:
                 self._by_group[_group_key(student.group)].append(student)
+            if student.group_cell:
+                self._by_group_cell[letters(student.group_cell)].append(student)
 
     def called(self, text: str) -> list[Student]:
         """The students who have this ID, e-mail address or name."""
         return _with_same_accents(self._by_letters.get(letters(text), []), text)
 
+    def support(self, name: ExportName) -> int:
+        """How well the class list supports a reading of a file's name.
+
+        The result is 2 if its name and its number point to one student, 1 if one of them points to somebody, or else 0.
+        """
+        if not name.platform:
+            return int(self._has_user_numbers or bool(self._in_text(without_suffix(name.file))))
+        named = {student.who for student in (*self.called(name.student), *self._members(name.student, name.id))}
+        users = self._participants(name.id) if name.platform.numbers_groups else self._users(name.id)
+        is_user = bool(users) and self._has_user_numbers
+        may_be_group = is_user and not self._by_group_cell and not name.is_unusual  # the groups are not known
+        return 2 if may_be_group or any(user.who in named for user in users) else int(is_user or bool(named))
+
     def clues(self, s: Submission) -> list[Clue]:
         """The clues in the name of a submission's file. A clue without students contradicts the others."""
         if s.decisions.assigned:
-            return [Clue(s.decisions.assigned, self.called(s.decisions.assigned))]
+            return self._assigned_clues(s)
         if s.platform:
             return self._clues_with_any_number(s) if s.platform.numbers_groups else self._clues_with_user_number(s)
         stem = without_suffix(s.path.name)
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
         return self._whole(s.path.name) or self._in_text(stem if names_a_person(stem) else s.path.parent.name)
 
+    def _assigned_clues(self, s: Submission) -> list[Clue]:
+        """The staff has named a student. If the file's name fits several groups, that also tells which one it is."""
+        student = Clue(s.decisions.assigned, self.called(s.decisions.assigned))
+        group = self._exported_group(s, student.students) if s.platform else []
+        return [*group, student] if group and group != self._exported_group(s, ()) else [student]
+
     def _clues_with_any_number(self, s: Submission) -> list[Clue]:
         """Moodle's number may be a group's, so it counts only together with the name beside it."""
-        if group := self._exported_group(s):
+        if group := self._exported_group(s, ()):
             return group
-        numbered = [x for x in self._roster.students if s.id and re.sub(r"\D", "", x.participant) == s.id]
+        numbered = self._participants(s.id)
         if fitting := [student for student in numbered if _is_named_by_moodle(student, s)]:
             return [Clue(s.id, fitting)]
         if self._roster.platform is not s.platform:
@@ -84,11 +109,9 @@ class Lookup:
 
     def _clues_with_user_number(self, s: Submission) -> list[Clue]:
         """A list from Canvas has Canvas's numbers. An ID in another list may be equal to one of them by chance."""
-        students = self._roster.students
-        is_from_canvas = any(student.canvas_id for student in students)
-        number = Clue(s.id, [x for x in students if (s.id == x.canvas_id if is_from_canvas else s.id in x.ids)])
-        group = self._exported_group(s)
-        if is_from_canvas:
+        number = Clue(s.id, self._users(s.id))
+        group = self._exported_group(s, number.students)
+        if self._has_user_numbers:
             named = group or self._whole(s.student)
             return [*named, number] if named or number.students else []
         named = group or self._in_text(s.student)
@@ -98,17 +121,39 @@ class Lookup:
             named = [Clue(s.student, [])]
         return [*named, number]
 
-    def _exported_group(self, s: Submission) -> list[Clue]:
-        """Canvas writes "team1" for "Team 1"."""
-        members = [x for x in self._by_group.get(_group_key(s.student), ()) if letters(x.group) == letters(s.student)]
-        return [Clue(s.student, members, is_group=True)] if members else []
+    def _participants(self, number: str) -> list[Student]:
+        return [x for x in self._roster.students if number and re.sub(r"\D", "", x.participant) == number]
+
+    def _users(self, number: str) -> list[Student]:
+        return [x for x in self._roster.students if number in ((x.canvas_id,) if self._has_user_numbers else x.ids)]
+
+    def _members(self, group: str, number: str) -> list[Student]:
+        """The members of the groups that a platform spells so. An anonymous file has neither a name nor a number."""
+        return self._by_group_cell.get(letters(group), []) if group or number.isdigit() else []
+
+    def _exported_group(self, s: Submission, senders: Sequence[Student]) -> list[Clue]:
+        """The group after which a platform has named a file. `senders` are the students with the file's user number.
+
+        Several groups and students may have the same name in a file. Only the sender tells them apart.
+        """
+        members, namesakes = self._members(s.student, s.id), self.called(s.student)
+        if namesakes:  # the name is a student's, so it does not show that "Solo" is a real group
+            members = [member for member in members if member.group]
+        if own := {member.group_cell for member in members if member in senders}:
+            members = [member for member in members if member.group_cell in own]
+        elif not members or any(student in senders for student in namesakes):
+            return []
+        elif outsiders := [x for x in namesakes if x.who not in {member.who for member in members}]:
+            return [Clue(s.student, [*outsiders, *members])]
+        return [Clue(s.student, members, is_group=True, is_personal=False)]
 
     def _in_text(self, text: str) -> list[Clue]:
         return self._whole(text) or self._among_other_words(text) or self._part_of_name(text)
 
     def _whole(self, text: str) -> list[Clue]:
-        found = [*self.called(text), *self._by_group.get(_group_key(text), ())]
-        return [Clue(text, found)] if found else []
+        members = self._by_group.get(_group_key(text), [])
+        found = [*self.called(text), *members]
+        return [Clue(text, found, is_personal=not members)] if found else []
 
     def _among_other_words(self, text: str) -> list[Clue]:
         all_words = words(text)

@@ -14,9 +14,11 @@ from dataclasses import dataclass, field, replace
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters
 from labgrade.base.wording import listed
+from labgrade.platforms.common import ExportName, HandedInFile, Status
 from labgrade.students.lookup import Clue, Lookup, each_once, fitting_all
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster, Student
-from labgrade.submissions.submission import Submission
+from labgrade.submissions.submission import Submission, unexamined
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
 
@@ -27,35 +29,61 @@ class Matches:
 
     students: dict[str, list[Student]] = field(default_factory=dict)  # by the submission's name
     submissions: dict[object, list[str]] = field(default_factory=lambda: defaultdict(list))  # names, by Student.who
+    authors: dict[str, list[Student]] = field(default_factory=dict)  # of `students`, those whom the file itself names
     have_own: set[object] = field(default_factory=set)  # Student.who, except of members who only share a submission
     in_doubt: set[object] = field(default_factory=set)  # Student.who, of those to whom an unmatched file may belong
     owners: dict[str, object] = field(default_factory=dict)  # the student or the team, by the submission's name
     named_after_group: set[str] = field(default_factory=set)  # submissions that a platform has named so
     replaced: dict[str, str] = field(default_factory=dict)  # submissions that do not count, each with the newer one
+    unclear: dict[str, tuple[str, list[ExportName]]] = field(default_factory=dict)  # a file, and its name's readings
     questions: list[str] = field(default_factory=list)  # for a person to decide or check
 
     def names(self, submission: str) -> str:
         """The names of a submission's students, as the class list has them."""
         return ", ".join(student.label for student in self.students.get(submission, ()))
 
+    def partners(self, submission: str) -> list[Student]:
+        """The students who get a submission's score only because of their group."""
+        authors = {student.who for student in self.authors.get(submission, ())}
+        return [student for student in self.students.get(submission, ()) if student.who not in authors]
+
+    def status(self, s: Submission) -> Status:
+        """The status of a submission in the class list of the platform from which it came."""
+        students = self.authors.get(s.name) or self.students.get(s.name, [])
+        found = [student.status for student in students if s.platform.lists_status]
+        return "submitted" if "submitted" in found else next(filter(None, found), "")
+
 
 def match(submissions: Collection[Submission], roster: Roster | None) -> Matches:
     """Find the students of each submission."""
-    matches = Matches()
-    if roster is None:
+    matches, read = Matches(), NameReader(roster, submissions)
+    # Files that counted as several submissions may be one, since the class list has changed the reading of their names
+    newer = {path: s.name for s in submissions for path in s.paths[:-1]}
+    matches.replaced = {s.name: newer[s.path] for s in submissions if s.path in newer}
+    submissions = [s for s in submissions if s.name not in matches.replaced]
+    for s in submissions:
+        for file in read.unclear_files(s)[:1]:
+            matches.unclear[s.name] = file, read.remaining(file)
+    if roster is None or read.lookup is None:
         return matches
     sizes = Counter(student.group for student in roster.students)
     teams = {group for group, size in sizes.items() if group and size <= MAX_TEAM}
-    lookup = Lookup(roster)
-    clues = {s.name: lookup.clues(s) for s in submissions}
+    clues = {}
     for s in submissions:
-        _decide(matches, s, clues[s.name], teams)
+        if s.name in matches.unclear:
+            for name in matches.unclear[s.name][1]:
+                in_doubt = each_once(read.lookup.clues(unexamined(s.name, [HandedInFile(s.path, name)])))
+                matches.in_doubt |= {student.who for student in in_doubt}
+        else:
+            clues[s.name] = read.lookup.clues(s)
+            _decide(matches, s, clues[s.name], teams)
     if unknown := [name for name, found in clues.items() if not found]:
         answer = "pass a newer class list to `return`, or `assign` or `remove` each"
         matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: {answer}")
     if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues[name])]:
         whose = listed([f"{name} ({matches.students[name][0].label})" for name in guessed])
-        matches.questions.append(f"check these students, whose files have only a part of the name: {whose}")
+        answer = "Confirm or correct each with `assign`"
+        matches.questions.append(f"check these students, whose files have only a part of the name: {whose}. {answer}")
     by_owner: dict[object, list[Submission]] = defaultdict(list)
     for s in submissions:
         if s.name in matches.owners:
@@ -71,9 +99,11 @@ def _decide(matches: Matches, s: Submission, clues: Sequence[Clue], teams: Colle
     fitting, mentioned = fitting_all(clues), each_once(clues)
     group = next((clue.students for clue in clues if clue.is_group), ())
     found = list(group) if group and fitting else fitting or mentioned  # partners may write both names
-    owners = {student.group if group or student.group in teams else student.who for student in found}
+    owners = {x.group_cell if group or x.group in teams else x.who for x in found}
     if len(owners) == 1 and all(clue.students for clue in clues):
         matches.students[s.name], matches.owners[s.name] = found, owners.pop()
+        named = each_once(clue for clue in clues if clue.is_personal)
+        matches.authors[s.name] = [student for student in found if student in named]
         if group:
             matches.named_after_group.add(s.name)
     elif clues:
@@ -131,16 +161,21 @@ def add_groups(roster: Roster, groups: Roster) -> None:
     """Give the students of a class list their groups from a second table. Raises GradingError if it has none."""
     if "group" not in groups.columns.values():
         raise GradingError(f"{groups.file} has no column that is called Group or group_name")
-    lookup, group_of, unknown = Lookup(roster), {}, []
-    for member in (student for student in groups.students if student.group):
-        found = [x for x in roster.students if member.canvas_id and x.canvas_id == member.canvas_id]
-        clues = [Clue(text, lookup.called(text)) for text in (member.name, member.email, *member.ids)]
+    lookup, member_of, unknown = Lookup(roster), {}, []
+    for row in (student for student in groups.students if student.group_cell):
+        found = [x for x in roster.students if row.canvas_id and x.canvas_id == row.canvas_id]
+        clues = [Clue(text, lookup.called(text)) for text in (row.name, row.email, *row.ids)]
         people = {x.who for x in found or fitting_all([clue for clue in clues if clue.students])}
         if len(people) == 1:
-            group_of[people.pop()] = member.group
+            member_of[people.pop()] = row
         else:
-            unknown.append(member.label_with_row)
-    roster.students = [replace(student, group=group_of.get(student.who, "")) for student in roster.students]
+            unknown.append(row.label_with_row)
+    roster.students = [
+        replace(x, group=member.group, group_cell=member.group_cell)
+        if (member := member_of.get(x.who))
+        else replace(x, group="", group_cell="")
+        for x in roster.students
+    ]
     roster.groups_data = groups.data
     roster.notes += groups.notes
     if unknown:

@@ -12,6 +12,7 @@ import functools
 import io
 import itertools
 import re
+from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,6 +22,7 @@ from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import NO_PLATFORM, Status
+from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
 from labgrade.students.roster_dates import END_OF_DAY, Dates
 from labrun.sanitize import shown
@@ -43,13 +45,14 @@ class Student:
     name: str  # "" if the class list has only IDs
     ids: tuple[str, ...]  # also login names
     email: str
-    group: str
+    group: str  # "" if the student has none
     late: bool | None  # None if the class list does not tell
     participant: str = ""  # Moodle's identifier, such as "Participant 1234", which is also one of the `ids`
     canvas_id: str = ""  # Canvas's number for the user, if the class list is from there; also one of the `ids`
     has_due_date: bool = False
     has_extension: bool = False
     status: Status = ""
+    group_cell: str = ""  # `group`, or a platform's own name for a group that is called "Solo" or the like
 
     @property
     def who(self) -> object:
@@ -108,11 +111,14 @@ class Roster:
         self.titles = [cell.strip() for cell in self.rows[self.header]]
         self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
         self.platform = next((platform for platform in PLATFORMS if platform.has_exported(self)), NO_PLATFORM)
+        is_group_set = not self.platform and self.platform.user_column in map(letters, self.titles)  # from Canvas
+        self._has_platforms_groups = self.platform.lists_groups or is_group_set
         rows = range(self.header + 1, len(self.rows))
         self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
         self.students = [student for row in rows if (student := self._student(row))]
         if not self.students:
             raise GradingError(f"{self.file} has a header and no students")
+        self.notes += self._notes_on_groups()
 
     @classmethod
     def read(cls, file: Path) -> Roster:
@@ -128,6 +134,13 @@ class Roster:
             return []
         names = listed([repr(title) for title in unknown if title])
         return [f"{self.file}: ignored the unknown columns {names}. The grader understands {UNDERSTOOD}"]
+
+    def _notes_on_groups(self) -> list[str]:
+        """Name the words that several students have in the column Group, and that make no group."""
+        counts = Counter(self._group_cell(student.row) for student in self.students if not student.group_cell)
+        if not (shared := listed([repr(cell) for cell, count in counts.items() if cell and count > 1])):
+            return []
+        return [f"{self.file}: students with {shared} in the column Group have no group; rename a real group"]
 
     def _decode(self, data: bytes) -> str:
         if data.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
@@ -177,12 +190,14 @@ class Roster:
         if SUMMARY.fullmatch(letters(whole)):
             return None
         canvas_ids = [self.cell(row, c) for c in self.columns if letters(self.titles[c]) == self.platform.user_column]
+        group = self._group_cell(row)
         return Student(
             row=row,
             name=" ".join(reversed(name.split(", ", 1))),  # "Bos, Ada"
             ids=tuple(ids),
             email=next(iter([*emails, *filter(EMAIL.fullmatch, ids)]), ""),
-            group="".join(self.cells(row, "group")[:1]),
+            group="" if means_no_group(group) else group,
+            group_cell=group if self._has_platforms_groups or not means_no_group(group) else "",
             late=self._is_late(row),
             participant="".join(self.cells(row, "participant")[:1]),
             canvas_id=_without_decimals("".join(canvas_ids[:1])),
@@ -190,6 +205,11 @@ class Roster:
             has_extension=bool(self._date_cells(row, "extension")),
             status=self.platform.status(self, row),
         )
+
+    def _group_cell(self, row: int) -> str:
+        """A group's name need not have a letter or digit, but a dash or the like is an empty cell."""
+        cells = [" ".join(self.cell(row, c).split()) for c, kind in self.columns.items() if kind == "group"]
+        return next((shown(cell, NAME) for cell in cells if cell.strip("-\u2013\u2014?./_ ")), "")
 
     def _date_cells(self, row: int, *kinds: str) -> list[str]:
         """A cell without a digit, such as "-" or "none", contains no date."""

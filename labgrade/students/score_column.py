@@ -25,6 +25,10 @@ class ScoreColumn:
     def is_excused(self, student: Student) -> bool:
         return self._roster.cell(student.row, self.index) in ("EX", "N/A")
 
+    def is_locked(self, student: Student) -> bool:
+        """Whether the platform's import will skip the student's score."""
+        return self._roster.platform.is_locked(self._roster, student.row, self.index)
+
     def maximum(self, student: Student) -> float:
         """The most points that a student can get here; 0 if the class list does not tell, or has no valid number."""
         with contextlib.suppress(ValueError):

@@ -78,9 +78,14 @@ class Submission:
         return self.read_name(self.path.name)
 
     @property
+    def has_substitute(self) -> bool:
+        """Whether `regrade --file` has replaced the files from a platform with a file from elsewhere."""
+        return bool(self.platform) and not self.export_name.platform
+
+    @property
     def upload(self) -> int:
         """Canvas's number for the student's newest file, even if the staff has replaced it; 0 for other files."""
-        return max(self.export_name.upload, self.decisions.replaced_upload)
+        return max(self.export_name.upload, self.decisions.replaced_upload) if self.platform.numbers_uploads else 0
 
     @property
     def handed_in(self) -> list[HandedInFile]:
@@ -99,7 +104,7 @@ class Submission:
 
         With `read`, the names get other readings than before, and files that are now another student's are left out.
         """
-        groups = group_files(self.paths, read or self.read_name)
+        groups = group_files(self.paths, read if read and not self.has_substitute else self.read_name)
         own = next(files for files in groups if any(file.path == self.path for file in files))
         return [file for file in own if os.path.lexists(file.path)]
 

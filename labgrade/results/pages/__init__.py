@@ -23,7 +23,8 @@ from typing import NamedTuple
 
 from labgrade.base.policy import MODES, Grading, parts_in_words
 from labgrade.base.scratch import replace_file
-from labgrade.results.grades import Grade, on_class_scale
+from labgrade.platforms import platform_called
+from labgrade.results.grades import Grade, has_score, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
 from labgrade.results.texts import Agenda, describe_submission, unchecked_rules
@@ -76,7 +77,7 @@ def _feedback(g: Grade, grading: Grading, files: Mapping[str, str]) -> bytes:
 
 def _title(g: Grade) -> str:
     """The names of a submission's students, as far as they are known. Canvas's "doejane" is no name to show."""
-    return g.names or (g.student if g.platform == "moodle" else "") or g.name
+    return g.names or (g.student if platform_called(g.platform).keeps_full_names else "") or g.name
 
 
 def _logs_and_pictures(g: Grade, folder: Path) -> dict[str, str]:
@@ -93,7 +94,7 @@ def _logs_and_pictures(g: Grade, folder: Path) -> dict[str, str]:
 def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None) -> bytes:
     """The class page, whose lists are in the order of `grades`. The anonymous one has no agenda."""
     tests = [t.test for t in grades[0].tests]
-    scores, max_score = [g.score for g in grades], max(g.max_score for g in grades)
+    scores, max_score = [g.score for g in grades if has_score(g)], max(g.max_score for g in grades)
     lab = next((f"; lab {g.lab}" for g in grades if g.lab), "")
     trials = f"{counted(grading.all_trials, 'trial')} of each test in {MODES[grading.mode]}"
     return render(
@@ -104,7 +105,8 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         agenda=agenda,
         grades=grades,
         tests=tests,
-        median=statistics.median(scores),
+        median=statistics.median(scores) if scores else None,
+        without_score=len(grades) - len(scores),
         max_score=max_score,
         histogram=_histogram(scores, max_score or 1.0),
         states=_count_states(grades),

@@ -47,4 +47,5 @@ def _hide(g: Grade, own: str) -> Grade:
         replace(found, message=hidden(found.message), story=hidden(found.story), repeat=hidden(found.repeat))
         for found in g.hunted
     ]
-    return Grade(own, "", g.score, g.max_score, lab=g.lab, reason=hidden(g.reason), tests=tests, hunted=hunted)
+    anonymous = Grade(own, "", g.score, g.max_score, lab=g.lab, reason=hidden(g.reason), tests=tests, hunted=hunted)
+    return replace(anonymous, withheld="a question is open" if g.withheld else "")

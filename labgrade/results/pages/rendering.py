@@ -73,7 +73,7 @@ def state(t: TestGrade) -> str:
 
 
 def _score(g: Grade) -> str:
-    return "\u2013" if could_not_be_graded(g) else f"{g.score:g}"
+    return "\u2013" if g.withheld or could_not_be_graded(g) else f"{g.score:g}"
 
 
 def _mailto(message: Message) -> str:

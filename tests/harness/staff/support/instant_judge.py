@@ -16,7 +16,7 @@ from labrun.report import RECORDS
 
 
 def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None:
-    """Let each trial have its record at once: it has passed if the solution's file mentions RequestVote.
+    """Let each trial have its record at once: it has passed if the solution's file mentions RequestVote or the test.
 
     A solution whose code is `except_for` runs as usual.
     """
@@ -29,7 +29,6 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None
         code = (copy / block.graded.submission.solution).read_text()
         if code == except_for:
             return start_process(self, block, copy, run)
-        passes = "RequestVote" in code
         self.plan(block, run, block.left, str(copy))
         (run.box / "report").mkdir()
         with (run.box / "report" / RECORDS).open("wb") as file:
@@ -37,7 +36,9 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None
                 passed = Record(
                     nodeid=f"{test}[trial{trial}]", test=test, trial=trial, seed=0, mode="virtual", outcome="passed"
                 )
-                record = passed if passes else passed.changed(outcome="failed", cause="lab")
+                record = (
+                    passed if "RequestVote" in code or test in code else passed.changed(outcome="failed", cause="lab")
+                )
                 file.write(to_line(record) + b"\n")
         return MagicMock()  # a process that has ended
 

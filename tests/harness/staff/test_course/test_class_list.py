@@ -236,7 +236,7 @@ def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None
         matches = matched(grades.values(), roster)
         scores = dict(csv.reader(upload(tmp_path, roster, grades.values())[0].decode().splitlines()))
         assert [scores.get(name, "") for name in NAMES] == expected
-        assert matches.questions[0] == f"{GUESSED} ada (Ada Bos)"
+        assert matches.questions[0] == f"{GUESSED} ada (Ada Bos). Confirm or correct each with `assign`"
         if size == 2:
             assert find("björn", submissions(grades.values()), matches) == "ada"
             assert find("ŠIME", submissions(grades.values()), matches) == "Chloé D'Arcy"
@@ -467,7 +467,9 @@ def test_student_with_two_different_scores_has_none(tmp_path: Path) -> None:
     roster = Roster(b"Name,Score\nAda Bos,7\n", "class.csv")
     assert upload(tmp_path, roster, [grade("ada_bos"), grade("raft_ada_bos", 0.5)]) == (
         b"Name,Score\n",
-        ["Ada Bos (row 2) has no score yet: it may be that of ada_bos or raft_ada_bos"],
+        [
+            "Ada Bos (row 2) has no score yet: it may be that of ada_bos or raft_ada_bos. `remove` those that should not count"
+        ],
     )
 
 

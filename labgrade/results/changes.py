@@ -1,0 +1,69 @@
+"""List the scores that a command has changed, by comparing the files that it wrote with those that were there."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Hashable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.base.errors import GradingError
+from labgrade.results.grades import has_score, read_grades
+from labgrade.store.grades_folder import SCORES, own_file
+from labgrade.students.roster import Roster
+from labgrade.students.score_column import ScoreColumn
+
+
+class Entry(NamedTuple):
+    label: str  # of a student or a submission
+    score: str
+
+
+class WrittenScores(NamedTuple):
+    """The scores in a grades folder's files. Students and submissions without a score are left out."""
+
+    of_submissions: dict[Hashable, Entry]
+    of_students: dict[Hashable, Entry] | None  # None without a class list
+
+
+def read_scores(out: Path) -> WrittenScores | None:
+    """Read the scores that any release has written; None if the folder has none, or they cannot be read."""
+    try:
+        grades, grading = read_grades(out)
+    except GradingError:
+        return None
+    of_submissions: dict[Hashable, Entry] = {
+        name: Entry(name, f"{g.score:g}") for name, g in grades.items() if has_score(g)
+    }
+    if not (file := own_file(out, SCORES)).is_file():
+        return WrittenScores(of_submissions, None)
+    of_students: dict[Hashable, Entry] = {}
+    with contextlib.suppress(GradingError):  # a file without scores has no students
+        table = Roster.read(file)
+        column = ScoreColumn(table, grading.assignment).index
+        of_students = {x.who: Entry(x.label, cell) for x in table.students if (cell := table.cell(x.row, column))}
+    return WrittenScores(of_submissions, of_students)
+
+
+def describe_changes(before: WrittenScores | None, now: WrittenScores | None) -> list[str]:
+    """A line for each change: of students if both sides are from one kind of class list, or else of submissions."""
+    if before is None or now is None:
+        return []
+    old, new = before.of_students, now.of_students
+    if old is None or new is None or (old and new and not old.keys() & new.keys()):
+        old, new = before.of_submissions, now.of_submissions
+    return _differences(old, new)
+
+
+def _differences(old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry]) -> list[str]:
+    lines = [
+        f"{label}: {score} before, {new[key].score} now"
+        for key, (label, score) in old.items()
+        if key in new and new[key].score != score
+    ]
+    lost = [f"{label}: {score} before, no score now" for key, (label, score) in old.items() if key not in new]
+    if added := [f"{label} ({score})" for key, (label, score) in new.items() if key not in old]:
+        lines.append(f"new: {', '.join(added)}")
+    if lost:
+        lines += [*lost, "an upload clears no score: if the platform has one that should go, clear it there"]
+    return lines
