@@ -86,7 +86,7 @@ def snapcommon(make_config, banner, *, disconnect=False, unreliable=False, crash
 
             size = cfg.LogSize()
             if size >= MAX_LOG_SIZE:
-                cfg.fail("Log size too large", f"{size} bytes")
+                cfg.fail("Log size too large", f"{size} bytes", kind="log too large")
 
             # the victim returns, and may need a snapshot
             if disconnect:

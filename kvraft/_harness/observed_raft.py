@@ -98,7 +98,7 @@ class _ObservedChannel(ApplyCh):
 
     def __init__(self, channel: ApplyCh, instance: tuple[int, int], observer: Observer) -> None:
         super().__init__()
-        self._channel = channel
+        self.of_service = channel
         self._instance = instance
         self._observer = observer
         self._reported = False  # whether the next message was reported, when the Raft put it here in vain
@@ -107,9 +107,9 @@ class _ObservedChannel(ApplyCh):
         if not (self._reported or self._closed):
             self._observer.applied(*self._instance, as_apply_msg(msg))
         self._reported = True
-        self._channel.put(msg, block, timeout)  # may raise queue.Full
+        self.of_service.put(msg, block, timeout)  # may raise queue.Full
         self._reported = False
 
     def close(self) -> None:
         super().close()
-        self._channel.close()
+        self.of_service.close()

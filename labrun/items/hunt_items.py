@@ -34,6 +34,7 @@ from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
 from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
+from labrun.trials.evidence import Explanation
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
 from labrun.trials_table import counted
@@ -152,8 +153,7 @@ class HuntRunner(ItemRunner):
         self.execution = self._target.trial(
             outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
         )
-        if self.settings.watch or self.settings.picture:
-            self.execution.window = Window()
+        self.execution.window = Window()
         try:
             with no_output():
                 self.execution.run()
@@ -170,8 +170,8 @@ class HuntRunner(ItemRunner):
         places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
         return [shown(str(place)) for place in places if any(s.owns(place.file) for s in owners)][:MAX_STACK]
 
-    def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
-        return super().likely_causes(error if self._error is None else self._error)
+    def explain(self, error: BaseException | None = None) -> Explanation:
+        return super().explain(error if self._error is None else self._error)
 
     def _show_warnings(self, shrunk: Outcome) -> None:
         """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""

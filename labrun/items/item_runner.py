@@ -37,7 +37,7 @@ from labrun.sanitize import shown
 from labrun.solution.locate import find
 from labrun.solution.service import find_service, needs_service
 from labrun.trials.busy_machine import TooBusy
-from labrun.trials.evidence import causes_of
+from labrun.trials.evidence import Explanation, explain, has_facts
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
@@ -82,6 +82,7 @@ class ItemRunner(ABC):
         figures = self.execution.trial.figures if self.execution.trial else None
         failed = error is not None  # not `bool(error)`: a solution's exception may define `__bool__`
         rules = self.rules(failed=failed)
+        explanation = self.explain(error) if failed else Explanation()
         return Record(
             nodeid=report.nodeid,
             test=self.node.test,
@@ -92,7 +93,8 @@ class ItemRunner(ABC):
             outcome="failed" if failed else "passed",
             cause=cause_of(error) if error is not None else "",
             message=message_of(error) if error is not None else "",
-            causes=self.likely_causes(error) if failed else (),
+            facts=explanation.facts or self._how_to_get_facts(error),
+            causes=explanation.causes,
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
             unchecked=tuple(map(shown, rules.monitor.unchecked)) if rules else (),
@@ -141,16 +143,23 @@ class ItemRunner(ABC):
             run.rules = RuleCheck.afterwards(run.journal, self.node.test, virtual=self.settings.sim)
         return run.rules
 
-    def likely_causes(self, error: BaseException | None = None) -> tuple[str, ...]:
-        """Return likely causes of the failure; `error` is what the test raised. Most need the journal."""
+    def explain(self, error: BaseException | None = None) -> Explanation:
+        """Return the facts and likely causes of the failure; `error` is what the test raised. Most need the journal."""
         if isinstance(error, TooBusy):
-            return (self.execution.findings.overload,)
+            return Explanation(causes=(self.execution.findings.overload,))
         rules = self.rules(failed=True)
-        causes = causes_of(self.execution, self.caught_warnings, rules.broken if rules else [], error)
+        facts, causes = explain(self.execution, self.caught_warnings, rules.broken if rules else [], error)
         loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
-        return tuple(
-            filter(None, (self.which_half, loop and shown(loop.message), self.execution.findings.overload, *causes))
-        )
+        others = self.which_half, loop and shown(loop.message), self.execution.findings.overload
+        return Explanation(facts, tuple(filter(None, (*others, *causes))))
+
+    def _how_to_get_facts(self, error: BaseException | None) -> tuple[str, ...]:
+        """Only a trial in virtual time, and in one process, can be repeated with a recording."""
+        s = self.settings
+        if error is None or not has_facts(error) or cause_of(error) == "deadlock" or (s.sim and not s.isolate):
+            return ()
+        options = "--sim --trials 20" + (", and without --isolate" if s.isolate else "")
+        return (f"to see which lines changed the servers' fields, run this test with {options}",)
 
     def warn(self, warning: str) -> None:
         """Show a warning about a trial that has passed, and keep it for the record."""
@@ -242,21 +251,43 @@ class LabTestRunner(ItemRunner):
                 self._examine_failure(e)
             raise
         rules = self.rules(failed=False)
+        facts = self._facts_of_broken_rule(rules) if rules and rules.broken else ()
         if rules and self.settings.paper:
             for line in rules.lines():
                 self.print_line(f"  paper: {line}")
         elif rules:
             for broken in rules.broken:
                 self.warn(f"the paper forbids this: {broken.message}")
+                for fact in facts if broken is rules.broken[0] else ():
+                    self.print_line(f"    {fact}")
         for warning in rules.warnings if rules else ():
             self.warn(warning)
         if self.execution.findings.busy_loop:
             self.warn(shown(self.execution.findings.busy_loop.message))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
-            for cause in self.likely_causes():
+            for cause in self.explain().causes:
                 self.print_line(f"    likely cause: {cause}")
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
+
+    def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
+        """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""
+        if self._count(Kind.of(self.node.test, "paper", rules.broken[0].rule)) > 1:
+            return ()
+        self._cancel_timeout()
+        self.execution.record_changes(self._lab_test(), None)
+        return self.explain().facts
+
+    def _count(self, kind: Kind) -> int:
+        """Count a failure, and return the number of failures of its kind."""
+        failures = self.item.config.stash.setdefault(FAILURES, Counter())
+        failures[kind] += 1
+        return failures[kind]
+
+    def _cancel_timeout(self) -> None:
+        """The limit of pytest-timeout is meant for one trial, and not for its repetitions."""
+        if self.item.config.pluginmanager.hasplugin("timeout"):
+            self.item.ihook.pytest_timeout_cancel_timer(item=self.item)
 
     def _lab_test(self) -> LabTest:
         fixtures = pytest_internals.fixture_arguments(self.item)
@@ -269,14 +300,14 @@ class LabTestRunner(ItemRunner):
 
     def _examine_failure(self, error: Exception) -> None:
         """Run the test again where that explains a failure. Only the first failures of each kind are worth the time."""
-        kind = Kind.of(self.node.test, cause_of(error), message_of(error))
-        failures = self.item.config.stash.setdefault(FAILURES, Counter())
-        failures[kind] += 1
-        if self.settings.trials > 1:
-            self._limit_journals(error, failures[kind])
-        if self.settings.which_half and self.execution.service and self.execution.trial and failures[kind] == 1:
-            if self.item.config.pluginmanager.hasplugin("timeout"):
-                self.item.ihook.pytest_timeout_cancel_timer(item=self.item)  # its limit is meant for one trial
+        number = self._count(Kind.of(self.node.test, cause_of(error), message_of(error)))
+        if self.settings.trials > 1 and number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
+            self.execution.journal = None
+        elif self.settings.sim and self.execution.trial and cause_of(error) not in COSTLY:  # which takes too long
+            self._cancel_timeout()
+            self.execution.record_changes(self._lab_test(), error)
+        if self.settings.which_half and self.execution.service and self.execution.trial and number == 1:
+            self._cancel_timeout()
             self.which_half = compare_halves(self._first_failure_of)
 
     def _first_failure_of(self, half: Half) -> int | None:
@@ -295,17 +326,6 @@ class LabTestRunner(ItemRunner):
             except Exception:
                 return execution.seed
         return None
-
-    def _limit_journals(self, error: Exception, number: int) -> None:
-        """Keep a journal only for the first failures of each kind; `number` counts those of this kind.
-
-        Trials in virtual time run without a journal. The first failures are repeated to record one, unless that would
-        take seconds or minutes.
-        """
-        if number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
-            self.execution.journal = None
-        elif self.execution.journal is None and self.execution.trial and cause_of(error) not in COSTLY:
-            self.execution.record_journal(self._lab_test(), error)
 
 
 def _is_debugger_exit(error: Exception) -> bool:

@@ -6,6 +6,7 @@ that defines both StartKVServer and MakeClerk. Apart from this, a service is loa
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable
 from pathlib import Path
@@ -38,7 +39,7 @@ def needs_service(test: str, files: Iterable[Path]) -> bool:
 
 def find_service(what: str, base: Path) -> Solution:
     """Find the service `what`, a path relative to `base`. Raises SolutionError."""
-    path = (base / Path(what).expanduser()).absolute()
+    path = Path(os.path.abspath(base / Path(what).expanduser()))
     for file in (path, path / "server.py", path / "kvraft" / "server.py"):
         if file.suffix == ".py" and file.is_file():
             return Solution(what, SERVICE, file, False, file.parent, file.parent)

@@ -1,4 +1,4 @@
-"""Collect what the diagnoses of a failed trial need besides its journal (labwatch.causes)."""
+"""Explain a failed trial: collect its evidence, and choose its facts (labwatch.facts) and causes (labwatch.causes)."""
 
 from __future__ import annotations
 
@@ -6,13 +6,14 @@ import traceback
 import warnings
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun import released_names
+from labrun.record import cause_of
 from labrun.sanitize import shown
 from labrun.solution.service import files_of_service
 from labrun.watchers.locked_calls import line_of
-from labwatch import Broken
+from labwatch import Broken, Journal
 from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
 from raft._harness.failures import kind_of
 from raft._harness.threads import describe_exception, is_of_program
@@ -20,48 +21,99 @@ from raft._harness.threads import describe_exception, is_of_program
 if TYPE_CHECKING:
     from labrun.solution.locate import Solution
     from labrun.trials.trial_run import TrialRun
-    from labwatch.views.trial_index import ServiceEvidence
+    from labwatch.views.trial_index import Evidence, ServiceEvidence, TrialIndex
 
 MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
 
 
-def causes_of(
-    run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken], error: BaseException | None = None
-) -> tuple[str, ...]:
-    """The likely causes of a failed trial, given its warnings, the broken rules of the paper and what the test raised.
+class Explanation(NamedTuple):
+    """The lines that follow the message of a failure."""
 
-    Empty without a journal. After an internal error, the only cause says so.
+    facts: tuple[str, ...] = ()
+    causes: tuple[str, ...] = ()
+
+
+def has_facts(error: BaseException | None) -> bool:
+    """Whether the changes of fields can explain what a test raised. None stands for a pass with a broken rule."""
+    if error is None:
+        return True
+    is_too_deep = isinstance(error, RecursionError) or isinstance(error.__cause__, RecursionError)  # for the hooks
+    return cause_of(error) in ("lab", "died", "paper", "deadlock") and not is_too_deep
+
+
+def explain(
+    run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken], error: BaseException | None = None
+) -> Explanation:
+    """Explain a trial, given its warnings, the broken rules of the paper and what the test raised.
+
+    Causes need its journal, and facts also its recording. After an internal error, the only line says so.
     """
-    from labwatch.causes import likely  # imported here, because few trials need it
+    from labwatch.causes import likely_causes  # imported here, because few trials need it
+    from labwatch.views.trial_index import TrialIndex
+
+    if run.journal is None:
+        return Explanation()
+    facts: list[str] = []
+    try:
+        trial = TrialIndex(_evidence(run, run.journal, seen, broken, error))
+        facts, failed = _facts(run, trial, error)
+        causes = likely_causes(trial, with_guesses=not facts)
+    except Exception as e:
+        failed, causes = [], [f"unknown, because the diagnosis failed; {_internal_error(e)}"]
+    return Explanation(tuple(map(shown, facts + failed)), tuple(map(shown, causes)))
+
+
+def _facts(run: TrialRun, trial: TrialIndex, error: BaseException | None) -> tuple[list[str], list[str]]:
+    """Return the facts of a trial, and a line that says why there are none, if something went wrong."""
+    from labwatch.causes import is_explained_by_source
+    from labwatch.facts.selection import choose_facts
+
+    recording = run.recording
+    if not run.is_repeatable:
+        return [], ["no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"]
+    if recording is None or trial.evidence.journal.dropped or not has_facts(error):
+        return [], []
+    try:
+        if recording.error is not None:
+            raise recording.error
+        is_needed = recording.raised or not is_explained_by_source(trial)
+        return choose_facts(recording, trial) if is_needed and (error is not None or trial.evidence.broken) else [], []
+    except Exception as e:
+        return [], [f"no changes of fields are shown; {_internal_error(e)}"]
+
+
+def _internal_error(e: Exception) -> str:
+    place = traceback.extract_tb(e.__traceback__)[-1]
+    return f"please report this internal error: {e!r} at {Path(place.filename).name}:{place.lineno}"
+
+
+def _evidence(
+    run: TrialRun,
+    journal: Journal,
+    seen: Iterable[warnings.WarningMessage],
+    broken: Sequence[Broken],
+    error: BaseException | None,
+) -> Evidence:
     from labwatch.views.trial_index import Evidence
 
-    journal = run.journal
-    if journal is None:
-        return ()
-    try:
-        evidence = Evidence(
-            journal,
-            Source(run.solution.likely_files()[:MAX_FILES]),
-            call=run.findings.locked_call,
-            self_deadlocks=[
-                SelfDeadlock(thread, lock, line_of(at), line_of(held))
-                for thread, lock, at, held in run.findings.self_deadlocks
-            ],
-            complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
-            broken=broken,
-            error=None if error is None else _raised(error),
-            failure=kind_of(error),
-            holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
-            threads=run.trial.threads if run.trial else (),
-            service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
-            has_busy_loop=run.findings.busy_loop is not None,
-            standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
-        )
-        return tuple(map(shown, likely(evidence)))
-    except Exception as e:
-        place = traceback.extract_tb(e.__traceback__)[-1]
-        where = f"{Path(place.filename).name}:{place.lineno}"
-        return (shown(f"unknown, because the diagnosis failed; please report this internal error: {e!r} at {where}"),)
+    return Evidence(
+        journal,
+        Source(run.solution.likely_files()[:MAX_FILES]),
+        call=run.findings.locked_call,
+        self_deadlocks=[
+            SelfDeadlock(thread, lock, line_of(at), line_of(held))
+            for thread, lock, at, held in run.findings.self_deadlocks
+        ],
+        complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
+        broken=broken,
+        error=None if error is None else _raised(error),
+        failure=kind_of(error),
+        holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
+        threads=run.trial.threads if run.trial else (),
+        service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
+        has_busy_loop=run.findings.busy_loop is not None,
+        standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
+    )
 
 
 def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:

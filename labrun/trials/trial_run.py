@@ -75,6 +75,7 @@ class TrialRun(ABC):
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
     journal_error: str = field(default="", init=False)  # why the journal is missing
     recording: Recording | None = field(default=None, init=False)  # the changes of fields, if they were recorded
+    is_repeatable: bool = field(default=True, init=False)  # False if a repetition has ended differently
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     findings: Findings = field(default_factory=Findings, init=False)
 
@@ -112,6 +113,11 @@ class TrialRun(ABC):
 
     def record_journal(self, test: LabTest, failure: Exception) -> None:  # noqa: B027 - only some trials can repeat
         """Repeat a trial that has ended with `failure` and without a journal, if the seed gives the same run."""
+
+    def record_changes(self, test: LabTest, failure: Exception | None) -> None:
+        """Get the `recording` of a trial that has failed or broken a rule, if that is possible, and its journal."""
+        if failure is not None and self.journal is None:
+            self.record_journal(test, failure)
 
     def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
         """Return the function that the harness calls for the solution's Make, StartKVServer or MakeClerk."""

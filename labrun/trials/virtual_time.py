@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun import HOME, LAB
 from labrun.solution.load import importable
+from labrun.trials.evidence import has_facts
 from labrun.trials.simulated_world import (
     MOVED,
     STATELESS,
@@ -59,6 +60,16 @@ if TYPE_CHECKING:
 __tracebackhide__ = True
 
 
+MAX_RECORDED_EVENTS = 400_000  # of the scheduler. Recording the changes during so many takes up to about 4 s
+
+
+class Length(NamedTuple):
+    """The virtual time of a trial, and its number of scheduling events."""
+
+    seconds: float = 0.0
+    events: int = 0
+
+
 class Window(NamedTuple):
     """A part of a trial, in seconds since its beginning. The default is the whole trial."""
 
@@ -74,6 +85,7 @@ class VirtualTrial(WorldTrial):
     window: Window | None = field(default=None, kw_only=True)  # the time in which to record changes of fields
 
     _recorder: TrialRecorder | None = field(default=None, init=False)
+    _length: Length = field(default=Length(), init=False)
     events: list[Event] = field(default_factory=list, init=False)
     _threads: Sequence[ThreadFacts] = field(default=(), init=False)  # at the moment when the world failed
 
@@ -100,6 +112,23 @@ class VirtualTrial(WorldTrial):
             yield
         finally:
             self.recording, self._recorder = recorder.finish(sys.exception()), None
+
+    def record_changes(self, test: LabTest, failure: Exception | None) -> None:
+        if self.recording is not None:
+            return
+        floods = self.journal is not None and self.journal.dropped
+        if floods or not has_facts(failure):
+            super().record_changes(test, failure)
+        else:
+            self._repeat(test, failure, window=self._window_that_matters(), sim_check=False)
+
+    def _window_that_matters(self) -> Window:
+        """The whole trial, or in a long one the time before its first broken rule or its end."""
+        if self._length.events <= MAX_RECORDED_EVENTS:
+            return Window()
+        seconds = self._length.seconds * MAX_RECORDED_EVENTS / self._length.events
+        until = self.rules.broken[0].time if self.rules and self.rules.broken else None
+        return Window(max(0.0, (until or self._length.seconds) - seconds), until)
 
     def _new_journal(self, world: World) -> Journal:
         return self._recorder.begin(world) if self._recorder else super()._new_journal(world)
@@ -165,7 +194,7 @@ class VirtualTrial(WorldTrial):
         except Stuck as e:
             raise hanging_call(e.function, describe_hang(e.ident, self._threads)) from None
         finally:
-            self.events = world.trace or []
+            self.events, self._length = world.trace or [], Length(world.now(), world.events)
             self.findings.locked_call = calls.found
             self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:

@@ -19,6 +19,7 @@ from labrun.watchers.refused_calls import replaced
 from labrun.watchers.rule_check import RuleCheck
 from labsim import World
 from labsim.scheduler.core import Schedule
+from labsim.scheduler.thread_exit import untraced
 from labwatch import RING, Journal
 from raft.config import Config
 
@@ -58,21 +59,25 @@ class WorldTrial(TrialRun):
         return functools.partial(getattr(owner, self.test), **test.fixtures)
 
     def record_journal(self, test: LabTest, failure: Exception) -> None:
-        """Repeat the trial without output. Keep its journal if it ends in the same way, or else set `journal_error`."""
-        if not self.virtual:
-            return
-        again = replace(self, out=lambda line: None, keep_journal=True)
+        if self.virtual:
+            self._repeat(test, failure)
+
+    def _repeat(self, test: LabTest, failure: Exception | None, **options: Any) -> None:
+        """Repeat the trial without output. If it ends in the same way, keep its journal and its recording."""
+        again = replace(self, out=lambda line: None, keep_journal=True, **options)
         ended: Exception | None = None
         try:
-            with no_output():
+            with no_output(), untraced():  # a debugger has stopped at its breakpoints already
                 again.run(test)
         except Exception as e:
             ended = e
         first, second = self._ending(failure), again._ending(ended)
-        if first == second:
+        self.is_repeatable = first == second
+        if self.is_repeatable:
+            self.recording = again.recording
             self.findings.locked_call = again.findings.locked_call
             self.journal, self.rules = again.journal, again.rules  # both, as the rules refer to events by their numbers
-        else:
+        elif self.journal is None:
             self.journal_error = (
                 "The trial was repeated to record its journal, but it ended differently: the first run ended with "
                 f"{first}, the second with {second}.\n"

@@ -15,12 +15,20 @@ REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
 MANY_REFUSALS = 10  # consecutive refusals that are too many for a coincidence
 
+GUESS = "\0"
+"""Marks the place in a message from which on it only guesses, with a question or a list of functions to look at."""
+
 Index = TypeVar("Index")
 
 
 def first_message(diagnoses: Iterable[Callable[[Index], Iterator[str]]], index: Index) -> list[str]:
     """The first message of these diagnoses, or an empty list."""
     return list(itertools.islice((message for diagnose in diagnoses for message in diagnose(index)), 1))
+
+
+def finish(message: str, *, with_guess: bool) -> str:
+    """Return a message without its marks, and without `with_guess` only its observation."""
+    return message.replace(GUESS, "") if with_guess else message.partition(GUESS)[0]
 
 
 def at(event: j.Event | None) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from labwatch.causes.common import GUESS
 from labwatch.source.code_places import describe, distinct
 from labwatch.source.lines import Line
 from labwatch.views.trial_index import HANDLERS, TrialIndex
@@ -30,7 +31,7 @@ def committing(trial: TrialIndex) -> list[Line]:
 def see(lines: Iterable[Line | None], words: str = "; see") -> str:
     """Continue a sentence with some words and the functions of these lines."""
     known = distinct(lines)
-    return f"{words} {describe(known)}" if 0 < len(known) <= MAX_FUNCTIONS else ""
+    return f"{GUESS}{words} {describe(known)}" if 0 < len(known) <= MAX_FUNCTIONS else ""
 
 
 def election(trial: TrialIndex) -> Line | None:
@@ -91,7 +92,10 @@ def unsent(trial: TrialIndex, method: str, first: str = "") -> str:
     if reason := never_runs(trial, lines):
         return f": the Call at {lines[0]} is not reached, because {reason}"
     way = trial.places.way_to(lines[0])[:-1]
-    return f": {first}is the Call at {lines[0]} reached?{hidden_errors(trial)}{see(way, ' The way there is through')}"
+    return (
+        f"{GUESS}: {first}is the Call at {lines[0]} reached?{hidden_errors(trial)}"
+        f"{see(way, ' The way there is through')}"
+    )
 
 
 def never_runs(trial: TrialIndex, lines: list[Line]) -> str:

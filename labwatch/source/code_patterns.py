@@ -29,12 +29,18 @@ def lost_replies(source: Source, handler: str) -> Iterator[tuple[Line, str]]:
 
 
 def late_bindings(source: Source) -> Iterator[tuple[Line, str]]:
-    """Lambdas and functions in a loop that read its variable when they run: then it may have changed."""
+    """Functions in a loop or comprehension that read its variable when they run: then it may have changed."""
     for loop, at in source.nodes:
-        if not isinstance(loop, ast.For):
-            continue
-        variables = {node.id for node in ast.walk(loop.target) if isinstance(node, ast.Name)}
-        for node in (inner for statement in loop.body for inner in ast.walk(statement)):
+        match loop:
+            case ast.For():
+                targets, parts = [loop.target], list[ast.AST](loop.body)
+            case ast.ListComp() | ast.SetComp() | ast.GeneratorExp() | ast.DictComp():
+                targets = [generator.target for generator in loop.generators]
+                parts = [loop.value if isinstance(loop, ast.DictComp) else loop.elt]
+            case _:
+                continue
+        variables = {node.id for target in targets for node in ast.walk(target) if isinstance(node, ast.Name)}
+        for node in (inner for part in parts for inner in ast.walk(part)):
             if isinstance(node, (ast.Lambda, ast.FunctionDef)):
                 own = {a.arg for a in (*node.args.args, *node.args.kwonlyargs)}
                 body = node.body if isinstance(node.body, list) else [node.body]
@@ -125,6 +131,13 @@ def unstarted_threads(source: Source) -> Iterator[Line]:
     for node, line in source.nodes:
         call = node.value if isinstance(node, ast.Expr) else None if starts else node
         if isinstance(call, ast.Call) and _name(call.func) == "Thread":
+            yield line
+
+
+def uncancelled_timers(source: Source) -> Iterator[Line]:
+    """Lines that create a Timer, in a solution without any `.cancel`."""
+    for node, line in source.nodes if not source.reads("cancel") else ():
+        if isinstance(node, ast.Call) and _name(node.func) == "Timer":
             yield line
 
 

@@ -1,9 +1,11 @@
-"""Instrument a solution for a Recorder: add a call after everything that may change an object.
+"""Instrument a solution for a Recorder: add a call after each condition, and each possible change of an object.
 
     self.term = t             self.term = t; _wrote(self, "term")
     self.log[i] = e           (x := self.log)[i] = e; _changed(x); del x
     self.log.append(e)        _called(x := self.log, "append", x.append(e), x := None)
     heappush(self.due, t)     _called(x := self.due, "heappush", heappush(x, t), x := None)
+    if late: BODY             if late: _decided(self, True); BODY
+                              else: _decided(self, False)
     with self.mu: BODY        with self.mu:
                                   try: BODY
                                   except Exception: _raised(); raise
@@ -22,7 +24,7 @@ from typing import Any, TypeVar
 
 PREFIX = "_labsim_state_"  # of all added names. The race detector hides names with `_labsim_` from `locals()`
 
-_CHANGING_METHODS = {
+CHANGING_METHODS = {
     "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
     "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove", "reverse", "rotate", "setdefault",
     "sort", "subtract", "symmetric_difference_update", "update",
@@ -33,7 +35,7 @@ _CHANGING_FUNCTIONS = {  # of their first argument
 }  # fmt: skip
 _RACE_DETECTORS_CALL = "_labsim_call"  # `_labsim_call(x, "append", e)` stands for `x.append(e)`
 
-N = TypeVar("N", ast.stmt, ast.expr)
+N = TypeVar("N", bound=ast.stmt | ast.expr)
 
 
 def add_hooks(tree: ast.Module) -> None:
@@ -46,6 +48,7 @@ class _Instrumenter(ast.NodeTransformer):
     def __init__(self) -> None:
         self._in_function = False  # and at a place where Python allows `:=`
         self._class = ""  # the innermost one around the current node
+        self._self = ""  # the variable with the object of the current method
         self._names = 0  # how many have been added
 
     def _visit_inside(self, node: ast.AST, *, in_function: bool) -> None:
@@ -60,8 +63,14 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        body = ast.Module(node.body, [])
+        outer, body = self._self, ast.Module(node.body, [])
+        if not self._in_function:
+            self._self = next((argument.arg for argument in (*node.args.posonlyargs, *node.args.args)), "")
+        uses = {type(name.ctx) for name in ast.walk(body) if isinstance(name, ast.Name) and name.id == self._self}
+        if uses != {ast.Load}:  # a hook must neither add a variable to a closure, nor read a deleted one
+            self._self = ""
         self._visit_inside(body, in_function=True)
+        self._self = outer
         docstring = int(ast.get_docstring(node) is not None)
         node.body = body.body[:docstring] + _reporting_exceptions(body.body[docstring:])
         return node
@@ -75,6 +84,19 @@ class _Instrumenter(ast.NodeTransformer):
     def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
         node.ifs = [self.visit(condition) for condition in node.ifs]  # Python forbids `:=` anywhere in `node.iter`
         return node
+
+    def visit_If(self, node: ast.If | ast.While) -> ast.AST:
+        self.generic_visit(node)
+        if (
+            self._in_function
+            and self._self
+            and not (isinstance(node, ast.While) and isinstance(node.test, ast.Constant))
+        ):
+            for block, outcome in ((node.body, True), (node.orelse, False)):
+                block.insert(0, _at(ast.Expr(_hook("decided", _load(self._self), ast.Constant(outcome))), node))
+        return node
+
+    visit_While = visit_If
 
     def visit_With(self, node: ast.With | ast.Try) -> ast.AST:
         """Report an exception before the block releases its lock, and other threads change the fields."""
@@ -120,9 +142,9 @@ class _Instrumenter(ast.NodeTransformer):
             return node
         called = node.func.attr if isinstance(node.func, ast.Attribute) else getattr(node.func, "id", "")
         name = self._new_name()
-        if isinstance(node.func, ast.Attribute) and called in _CHANGING_METHODS:
+        if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS:
             changed, node.func.value = node.func.value, ast.copy_location(_load(name), node.func.value)
-        elif called == _RACE_DETECTORS_CALL and (method := ast.literal_eval(node.args[1])) in _CHANGING_METHODS:
+        elif called == _RACE_DETECTORS_CALL and (method := ast.literal_eval(node.args[1])) in CHANGING_METHODS:
             called, changed, node.args[0] = method, node.args[0], _load(name)
         elif called in _CHANGING_FUNCTIONS and node.args and not isinstance(node.args[0], ast.Starred):
             changed, node.args[0] = node.args[0], _load(name)

@@ -24,7 +24,7 @@ from labwatch import journal as j
 from labwatch.source.lines import Line
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import PREFIX
-from labwatch.state.recording import Alias, Change, Origin, Owner, Part, Put, Raise, Recording
+from labwatch.state.recording import Alias, Change, Decision, Origin, Owner, Part, Put, Raise, Recording
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Object, Value
 
@@ -86,7 +86,7 @@ class Recorder:
         """Give a module of the solution the hooks that labwatch.state.instrument calls."""
         self._modules.add(module.__name__)
         self._files[path] = os.path.basename(path)
-        hooks = {"wrote": self._wrote, "changed": self._changed, "called": self._called, "raised": self._raised}
+        hooks = {name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "raised")}
         vars(module).update({PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()})
 
     def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
@@ -161,28 +161,41 @@ class Recorder:
     def _wrote(self, target: object, name: str) -> None:
         node = self._nodes.get(id(target))
         if node is not None:
-            self._compare_attribute(node, name)
+            self._compare(node, name)
         elif self._making:
             self._first_writes[id(target), name] = self._origin().stack
 
     def _changed(self, target: object, parts_too: bool = False) -> None:
         node = self._nodes.get(id(target))
         if node is not None and node.shape != "object":  # an object's `__setitem__` has hooks of its own
-            self._compare(node, False, parts_too)
+            self._compare(node, None, False, parts_too)
 
     def _called(self, target: object, function: str, result: Any, _: None) -> Any:
         node = self._nodes.get(id(target))
         if node is not None and (node.shape != "object" or function.endswith("attr")):
-            self._compare(node, type(target) is list and function in ("append", "extend"), False)
+            self._compare(node, None, type(target) is list and function in ("append", "extend"))
         return result
 
-    @_guarded
-    def _compare_attribute(self, node: Node, name: str) -> None:
-        self._objects.compare_attribute(node, name)
+    def _decided(self, target: object, outcome: bool) -> None:
+        owner = _owner_of(self._nodes.get(id(target)))
+        if owner is not None:
+            time, line, changes = self._now(), self._line(sys._getframe(1)), len(self.recording.changes)
+            decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes)
+            self.recording.decisions.append(decision)
 
     @_guarded
-    def _compare(self, node: Node, appended: bool, parts_too: bool) -> None:
-        self._objects.compare(node, appended=appended, parts_too=parts_too)
+    def _compare(self, node: Node, name: str | None, appended: bool = False, parts_too: bool = False) -> None:
+        """Record the changes in an attribute, or without `name` in a whole object."""
+        before, owner = len(self.recording.changes), _owner_of(node)
+        if name is None:
+            self._objects.compare(node, appended=appended, parts_too=parts_too)
+        else:
+            self._objects.compare_attribute(node, name)
+            if len(self.recording.changes) == before:
+                self._objects.replace_opaque(node, name)
+        if len(self.recording.changes) == before and owner is not None:
+            line = self._line(next(self._frames()))
+            self.recording.idle_writes[owner, line.file, line.number] = self._now(), line
 
     @_guarded
     def _raised(self) -> None:
@@ -209,24 +222,34 @@ class Recorder:
         return self._inspector.leaf(value) if is_server else self._inspector.copy(value, VARIABLE_DEPTH)
 
     def _follow_channel(self, owner: Owner, channel: Any) -> None:
-        put = channel.put
+        """Record the messages on a Raft's applyCh. In lab 3, it passes them on to the channel `of_service`."""
+        of_service = getattr(channel, "of_service", channel)
+        put, get = channel.put, of_service.get
 
-        def report_and_put(*arguments: Any, **named: Any) -> Any:
-            if self._is_on:
-                self._on_put(owner, arguments[0] if arguments else named.get("msg"))
+        def record_and_put(*arguments: Any, **named: Any) -> Any:
+            self._on_message(self.recording.puts, owner, arguments[0] if arguments else named.get("msg"))
             return put(*arguments, **named)
 
-        channel.put = report_and_put
+        def get_and_record(*arguments: Any, **named: Any) -> Any:
+            message = get(*arguments, **named)
+            self._on_message(self.recording.receipts, owner._replace(part="service"), message)
+            return message
+
+        channel.put = record_and_put
+        if of_service is not channel:
+            of_service.get = get_and_record
 
     # --- making the entries of the recording ---
 
     @_guarded
-    def _on_put(self, owner: Owner, message: object) -> None:
+    def _on_message(self, messages: list[Put], owner: Owner, message: object) -> None:
+        if not self._is_on or message is None:
+            return
         copy = self._inspector.copy(message, 1)
         fields = copy.fields if isinstance(copy, Object) else {}
         is_snapshot = bool(fields.get("SnapshotValid"))
         index = fields.get("SnapshotIndex" if is_snapshot else "CommandIndex")
-        self.recording.puts.append(Put(owner, self._origin(), index, is_snapshot))
+        messages.append(Put(owner, self._origin(), index, is_snapshot))
 
     def _on_change(self, place: Place, old: Value, new: Value, start: int | None, length: int) -> None:
         self.recording.changes.append(Change(place[0], self._origin(), place[1], old, new, start, length))
@@ -238,7 +261,10 @@ class Recorder:
         stack = self._stack
         if stack is None:
             stack = tuple(map(self._line, self._frames()))
-        return Origin(self._clock() - self._journal.origin, self._journal.count, *self._thread(), stack)
+        return Origin(self._now(), self._journal.count, *self._thread(), stack)
+
+    def _now(self) -> float:
+        return self._clock() - self._journal.origin
 
     def _frames(self) -> Iterator[FrameType]:
         """Yield the running thread's innermost frames in the solution."""
@@ -270,6 +296,12 @@ class _ReportingJournal(j.Journal):
         super()._add(kind, *fields)
         self.count += 1
         self._on_event(self._new[-1] if self._new else self._kept[-1])
+
+
+def _owner_of(node: Node | None) -> Owner | None:
+    while node is not None and node.owner is None:
+        node = node.parents[0]
+    return node.owner if node is not None else None
 
 
 def _attributes_of_error(error: BaseException) -> dict[str, Any]:

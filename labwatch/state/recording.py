@@ -1,8 +1,9 @@
-"""What a Recorder has seen in one trial: changes of fields, messages on applyCh, and the origins of events."""
+"""What a Recorder has seen in one trial: changes of fields, decisions, messages on applyCh, and origins of events."""
 
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
@@ -11,6 +12,8 @@ from labwatch.source.lines import Line
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
 
 Part = Literal["raft", "service", "clerk"]
+
+MAX_DECISIONS = 300_000
 
 
 class Owner(NamedTuple):
@@ -89,12 +92,24 @@ def _positions(start: int, count: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Put:
-    """A Raft's call of `applyCh.put`."""
+    """A message on applyCh: a Raft's call of `put`, or in lab 3 also the return of its service's `get`."""
 
     owner: Owner
     origin: Origin
     index: Value  # CommandIndex, or SnapshotIndex
     is_snapshot: bool
+
+
+class Decision(NamedTuple):
+    """The outcome of an `if` or a `while` in a method of an owner, or of one of its objects."""
+
+    owner: Owner
+    time: float
+    event: int  # as in Origin
+    ident: int
+    line: Line
+    outcome: bool
+    changes: int  # how many had been recorded
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +140,10 @@ class Recording:
     until: float | None = None  # s; None for the end of the test
     changes: list[Change] = field(default_factory=list)
     puts: list[Put] = field(default_factory=list)
+    receipts: list[Put] = field(default_factory=list)  # by the services of lab 3
+    decisions: deque[Decision] = field(default_factory=lambda: deque(maxlen=MAX_DECISIONS))  # the last ones
+    # By owner, file and line: the last assignment to a field that left its value as it was.
+    idle_writes: dict[tuple[Owner, str, int], tuple[float, Line]] = field(default_factory=dict)
     origins: dict[int, Origin] = field(default_factory=dict)  # of the journal's events, by their numbers
     aliases: list[Alias] = field(default_factory=list)  # all that existed at some time, once for each pair of paths
     raised: Raise | None = None  # of the exception that ended the trial

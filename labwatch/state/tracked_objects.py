@@ -14,7 +14,7 @@ from typing import Any
 
 from labwatch.state.inspection import MAX_DEPTH, Inspector, Shape
 from labwatch.state.recording import Owner
-from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Path, Value
+from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Value
 
 Place = tuple[Owner, Path]
 OnChange = Callable[[Place, Any, Any, int | None, int], None]
@@ -61,6 +61,12 @@ class TrackedObjects:
     def compare_attribute(self, node: Node, name: str) -> None:
         if node.shape == "object":
             self._set(node, name, self._inspector.attributes(node.target).get(name, ABSENT))
+
+    def replace_opaque(self, node: Node, name: str) -> None:
+        """Report an assignment that `compare_attribute` cannot see, such as a new Timer in the place of another."""
+        part = node.parts.get(name) if node.shape == "object" else None
+        if isinstance(part, Opaque) and part.text.startswith("<"):
+            self._report(node, (name,), part, part)
 
     def compare(self, node: Node, *, appended: bool = False, parts_too: bool = False) -> None:
         """Report the changes in an object. With `appended`, a list's old items are known to be unchanged."""

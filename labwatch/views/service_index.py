@@ -96,6 +96,17 @@ class ServiceIndex:
     def entries(self, operation: Operation) -> Sequence[Entry]:
         return self._entries.get(id(operation), ())
 
+    def unrecognised(self, operation: Operation) -> list[Entry]:
+        """The commands of no known operation that a server passed to Start while it had a request for this one."""
+        calls = self.calls(operation)
+        unknown = (e for e in self._all_entries if not e.operations)
+        return [entry for entry in unknown if any(_waits_during(call, entry.took) for call in calls)]
+
+    def has_started_during(self, call: ClerkCall) -> bool:
+        """Whether Start accepted a command during a Call that may be for its operation: its own, or an unknown one."""
+        during = (entry for entry in self._all_entries if _waits_during(call, entry.took))
+        return any(not e.operations or call.operation in e.operations or call.operation.kind == "Get" for e in during)
+
     def applied_entries(self, operation: Operation) -> list[Entry]:
         return sorted((entry for entry in self.entries(operation) if entry.applied), key=lambda entry: entry.index)
 

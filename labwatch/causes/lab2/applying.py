@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from labwatch import journal as j
 from labwatch.causes import pointers
-from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
+from labwatch.causes.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
 from labwatch.source.lines import Line
 from labwatch.views.trial_index import Call, Server, TrialIndex
 from raft._harness.differences import short_repr
@@ -36,7 +36,7 @@ def nothing_applied(trial: TrialIndex) -> Iterator[str]:
         least = min(call.commit for call in silent.values())
         yield (
             f"{named(silent)} accepted AppendEntries with LeaderCommit {least} or more, from {at(call.delivered)} on, "
-            f"and put nothing on applyCh by {trial.end:.1f} s, though {named(others)} did: does "
+            f"and put nothing on applyCh by {trial.end:.1f} s, though {named(others)} did{GUESS}: does "
             f"{trial.handler('append')} update commitIndex, and wake the thread that applies?"
         )
     said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {at(call.sent)}"
@@ -68,6 +68,8 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
     if any(broken.rule == "installs an old snapshot" for broken in trial.evidence.broken):
         return  # this rule says why
     made = [snapshot for known in trial.servers.values() for snapshot in known.snapshots]
+    # An entry may rightly follow a newer snapshot which CondInstallSnapshot has refused.
+    was_wrong = trial.evidence.failure == "wrong result" and not trial.evidence.service
     for server, known in sorted(trial.servers.items()):
         if known.ignored:
             continue
@@ -80,7 +82,8 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
             for time, index in applied:
                 ends = {snapshot.index for snapshot in put if snapshot.time <= time and snapshot.index >= last}
                 expected |= {end + 1 for end in ends}
-                if expected and index not in expected:
+                is_overtaken = time > trial.end - REACTION_TIME and was_wrong and max(ends, default=0) >= index
+                if expected and (index not in expected or is_overtaken):
                     yield _describe_gap(trial, server, incarnation, time, index, max({last} | ends), sorted(covered))
                 last, expected = index, {index + 1}
 
@@ -108,24 +111,28 @@ def _describe_gap(
             f"{said} without the snapshot up to index {index - 1}, which it had received at {at(received)}: let one "
             f"thread put snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
         )
-    installed = [e for e in trial.servers[server].applied_snapshots if e.incarnation < incarnation]
+    snapshots = trial.servers[server].applied_snapshots
+    if overtaking := [e for e in snapshots if e.incarnation == incarnation and e.time <= time and e.index >= index]:
+        return (
+            f"{said}, after a snapshot up to index {overtaking[-1].index} at {at(overtaking[-1])}: let one thread put "
+            f"snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
+        )
+    installed = [e for e in snapshots if e.incarnation < incarnation]
     if not last and installed and installed[-1].index == index - 1 and index - 1 not in covered:
         return (
             f"{said} first, and had restarted without the snapshot up to index {index - 1}, which it had installed at "
-            f"{at(installed[-1])}: does {trial.handler('install')} save the snapshot together with the log?"
+            f"{at(installed[-1])}{GUESS}: does {trial.handler('install')} save the snapshot together with the log?"
         )
     if not last and covered:
         ends = f" up to index {' or '.join(map(str, covered))}" if len(covered) <= 3 else ""
         return (
-            f"{said} first, and had restarted with a snapshot{ends}: are the log and its snapshot saved together, and "
-            f"does Make continue after the snapshot?{pointers.see(_saving_and_restoring(trial), ' See')}"
+            f"{said} first, and had restarted with a snapshot{ends}{GUESS}: are the log and its snapshot saved "
+            f"together, and does Make continue after the snapshot?{pointers.see(_saving_and_restoring(trial), ' See')}"
         )
     puts = pointers.puts(trial)
     place = f" (applyCh is used at {puts[-1]})" if puts else ""
     if last and puts and len(starters := trial.places.starters(puts[-1])) > 1:
-        place += (
-            f": {starters[0]} and {starters[1]} start that function; can two threads put messages at the same time?"
-        )
+        place += f"{GUESS}: {starters[0]} and {starters[1]} start that function; can two threads put at once?"
     return f"{said} after index {last}{place}" if last else f"{said} first, and it must be 1{place}"
 
 
@@ -164,8 +171,9 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[str]:
             if saved.snapshot not in sizes and (late or discards or before.snapshot in sizes):
                 yield (
                     f"server {server} was given a snapshot of {made.size} bytes at {at(made)}, and saved one of "
-                    f"{saved.snapshot} bytes at {at(saved)}: does Snapshot{where(trial.source.head('Snapshot'))} pass "
-                    f"it to Save, and does every later save keep it?{pointers.see(pointers.saves(trial), ' See')}"
+                    f"{saved.snapshot} bytes at {at(saved)}{GUESS}: does "
+                    f"Snapshot{where(trial.source.head('Snapshot'))} pass it to Save, and does every later save keep "
+                    f"it?{pointers.see(pointers.saves(trial), ' See')}"
                 )
 
 
@@ -183,7 +191,7 @@ def older_snapshot_saved(trial: TrialIndex) -> Iterator[str]:
                 continue
             yield (
                 f"server {server} replaced its saved snapshot up to index {new} by one up to index {old}, at "
-                f"{at(saved)}: {_ask_for_older_snapshot(trial, saved, old)}"
+                f"{at(saved)}{GUESS}: {_ask_for_older_snapshot(trial, saved, old)}"
             )
 
 
@@ -210,7 +218,7 @@ def log_not_trimmed(trial: TrialIndex) -> Iterator[str]:
         if before and after and min(after) > before[-1] and all(b > 0.95 * a for a, b in itertools.pairwise(after)):
             yield (
                 f"server {server} saved {before[-1]} bytes before its first snapshot, at {at(made[0])}, and "
-                f"{after[-1]} bytes after {len(made)} snapshots: does Snapshot"
+                f"{after[-1]} bytes after {len(made)} snapshots{GUESS}: does Snapshot"
                 f"{where(trial.source.head('Snapshot'))} discard the log up to its index, and save what is left?"
             )
 

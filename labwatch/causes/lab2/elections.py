@@ -9,12 +9,15 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
 from labwatch.causes import pointers
-from labwatch.causes.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, at, named, where
+from labwatch.causes.common import ELECTION_TIMEOUT, GUESS, REACTION_TIME, answered_at, at, named, where
 from labwatch.causes.lab2.leaders import intervals
+from labwatch.source import code_patterns
+from labwatch.source.code_places import describe
 from labwatch.views.trial_index import Call, TrialIndex
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
 SLOW_START = 0.1  # s from the start of an election to its first request
+STORM, STORM_TIME = 6, 0.5  # so many elections of one server within so many seconds are a storm
 
 
 def no_candidates(trial: TrialIndex) -> Iterator[str]:
@@ -50,7 +53,7 @@ def term_of_request_ignored(trial: TrialIndex) -> Iterator[str]:
             if (server, incarnation) == (began.server, began.incarnation) and is_later and term <= call.term:
                 yield (
                     f"server {server} refused a RequestVote of term {call.term} at {at(began)}, and asked for votes in "
-                    f"term {term} at {at(request.sent)}: does {trial.handler('vote')} first adopt a newer term?"
+                    f"term {term} at {at(request.sent)}{GUESS}: does {trial.handler('vote')} first adopt a newer term?"
                     f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
                 )
 
@@ -71,9 +74,43 @@ def no_votes_granted(trial: TrialIndex) -> Iterator[str]:
     empty = "" if trial.started or trial.leaders() else ", although all logs were still empty"
     yield (
         f"none of {len(refused)} replies to RequestVote granted a vote, from {answered_at(refused[0]):.3f} s to the "
-        f"end at {trial.end:.1f} s{empty}: see {trial.handler('vote')}"
-        f"{_voted_before(trial, refused)}"
+        f"end at {trial.end:.1f} s{empty}{GUESS}: see {trial.handler('vote')}{_voted_before(trial, refused, newest)}"
     )
+
+
+def _voted_before(trial: TrialIndex, refused: Sequence[Call], newest: dict[int, tuple[int, int]]) -> str:
+    """Ask for votedFor if all servers that refused had voted in an older term, and no candidate's log was shorter."""
+    first: dict[int, int] = {}  # by server: the first term in which it voted
+    for call in trial.calls_of("vote"):
+        for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
+            first[voter] = min(call.term or 0, first.get(voter, call.term or 0))
+    had_voted = all(call.sent.to in first and first[call.sent.to] < (call.term or 0) for call in refused)
+    if not had_voted or any((c.message.lastlogindex or 0) < newest.get(c.sent.to, (0, 0))[1] for c in refused):
+        return ""
+    question = ". These servers had voted in an older term: is votedFor cleared when the term increases?"
+    return question + pointers.see(pointers.term_adopters(trial), " See also")
+
+
+def newer_log_refused(trial: TrialIndex) -> Iterator[str]:
+    """To the end of the trial, a server without a leader refused a candidate with a shorter log of a later term."""
+    newest = _newest_entries(trial)
+    voted = {(c.sent.server, c.term) for c in trial.calls_of("vote")}  # for themselves
+    since = max((began.time for _, began in trial.received("append", "install")), default=0.0) + ELECTION_TIMEOUT
+    refused = [
+        (call, last[0])
+        for call in _last_refusals(trial)
+        if call.sent.time > since and call.reply_term <= (call.term or 0) and (call.sent.to, call.term) not in voted
+        if (last := newest.get(call.sent.to))
+        if (call.message.lastlogterm or 0) > last[0] and (call.message.lastlogindex or 0) < last[1]
+    ]
+    if len(refused) >= 3:
+        call, term = refused[-1]
+        yield (
+            f"server {call.sent.to} had no entry after term {term}, and at {at(call.began)} it refused its vote to "
+            f"server {call.sent.server}, whose log ends with entry {call.message.lastlogindex} of term "
+            f"{call.message.lastlogterm}. A log with a later last term is more up-to-date, even if it is shorter "
+            f"(section 5.4.1){GUESS}; see {trial.handler('vote')}"
+        )
 
 
 def _last_refusals(trial: TrialIndex) -> list[Call]:
@@ -103,12 +140,6 @@ def _may_be_behind(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
     return request.sent.to in newest and last < newest[request.sent.to]
 
 
-def _is_shorter_but_newer(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
-    """Whether the log of a candidate ends in a newer term than its voter's, and may be shorter."""
-    term, index = newest.get(request.sent.to, (0, 0))
-    return (request.message.lastlogterm or 0) > term and (request.message.lastlogindex or 0) < index
-
-
 def voters_never_stand(trial: TrialIndex) -> Iterator[str]:
     """Connected servers refused older logs to the end of the trial, heard no leader, and did not ask for votes."""
     refused = _last_refusals(trial)
@@ -127,26 +158,8 @@ def voters_never_stand(trial: TrialIndex) -> Iterator[str]:
         question = f"does a leader that steps down restart its election timer, and {question}"
     yield (
         f"{named(silent)} refused candidates with older logs, heard no leader, and never asked for votes from "
-        f"{since:.3f} s to the end at {trial.end:.1f} s: {question}"
+        f"{since:.3f} s to the end at {trial.end:.1f} s{GUESS}: {question}"
     )
-
-
-def _voted_before(trial: TrialIndex, refused: Sequence[Call]) -> str:
-    """Ask for votedFor if all servers that refused had voted in an older term, for themselves or for another."""
-    first: dict[int, int] = {}  # by server: the first term in which it voted
-    for call in trial.calls_of("vote"):
-        for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
-            first[voter] = min(call.term or 0, first.get(voter, call.term or 0))
-    if all(call.sent.to in first and first[call.sent.to] < (call.term or 0) for call in refused):
-        if _is_shorter_but_newer(refused[0], _newest_entries(trial)):
-            return (
-                ". The candidate's log was shorter, but ended in a newer term: are logs compared by their last term "
-                "first? If they are: is votedFor cleared when the term increases?"
-            )
-        question = ". These servers had voted in an older term: is votedFor cleared when the term increases"
-        question += ", and are logs compared by their last term first?" if trial.started else "?"
-        return question + pointers.see(pointers.term_adopters(trial), " See also")
-    return ""
 
 
 def leader_without_votes(trial: TrialIndex) -> Iterator[str]:
@@ -182,8 +195,8 @@ def leader_without_votes(trial: TrialIndex) -> Iterator[str]:
         votes = f"{len(voters)} of {trial.n} votes, its own included{refusals}"
         if sends:
             yield (
-                f"server {server} acted as leader of term {term} at {time:.3f} s, with {votes}: see how votes are "
-                f"counted {_counting(trial)}, and when it reaches {trial.call_site('append')}"
+                f"server {server} acted as leader of term {term} at {time:.3f} s, with {votes}{GUESS}: see how votes "
+                f"are counted {_counting(trial)}, and when it reaches {trial.call_site('append')}"
             )
         if trial.has_field("append", "term"):
             yield (
@@ -231,7 +244,7 @@ def winner_does_not_lead(trial: TrialIndex) -> Iterator[str]:
         if later and later[0][2] == term:
             yield (
                 f"server {server} had {len(voters)} of {trial.n} votes in term {term} by {last:.3f} s, its own "
-                f"included, and said at {later[0][0]:.3f} s that it does not lead: see how votes are counted "
+                f"included, and said at {later[0][0]:.3f} s that it does not lead{GUESS}: see how votes are counted "
                 f"{_counting(trial)}, whether the server is a candidate then, and whether it steps down only for a "
                 f"newer term{pointers.see(pointers.term_adopters(trial), ', in')}"
             )
@@ -267,7 +280,7 @@ def heartbeats_do_not_reset_the_timer(trial: TrialIndex) -> Iterator[str]:
     yield (
         f"{len(soon)} times a server asked for votes shortly after it had answered AppendEntries, such as server "
         f"{start.server} at {at(start)}, {1000 * since:.0f} ms after it, though they come every "
-        f"{1000 * interval:.0f} ms: {question}"
+        f"{1000 * interval:.0f} ms{GUESS}: {question}"
     )
 
 
@@ -290,7 +303,7 @@ def leader_became_candidate(trial: TrialIndex) -> Iterator[str]:
         if len(followers) >= trial.n // 2 and not newer:
             yield (
                 f"server {server} asked for votes at {start:.3f} s while it led term {term - 1}, and a majority "
-                f"followed it: a leader has no election timeout; see {pointers.election_timer(trial)}"
+                f"followed it: a leader has no election timeout{GUESS}; see {pointers.election_timer(trial)}"
             )
 
 
@@ -304,8 +317,8 @@ def split_votes(trial: TrialIndex) -> Iterator[str]:
     split = [term for term, servers in candidates.items() if len(servers) > 1 and term not in led]
     if len(split) >= 4 and len(split) * 3 >= len(candidates) * 2:
         yield (
-            f"in {len(split)} of {len(candidates)} terms two or more servers asked for votes, and none of them won: "
-            "are election timeouts random, different on each server, and drawn anew each time?"
+            f"in {len(split)} of {len(candidates)} terms two or more servers asked for votes, and none of them won"
+            f"{GUESS}: are election timeouts random, different on each server, and drawn anew each time?"
         )
 
 
@@ -324,8 +337,8 @@ def no_election_without_a_leader(trial: TrialIndex) -> Iterator[str]:
         if len(connected) > trial.n // 2:
             yield (
                 f"{named(connected)} were connected and heard no leader from {since:.3f} s to {until:.3f} s, and none "
-                "of them asked for votes: is the election timeout too long, or does a candidate not try again, for "
-                "example because it waits for its Calls? The lab expects a new leader within 5 s"
+                f"of them asked for votes{GUESS}: is the election timeout too long, or does a candidate not try again, "
+                "for example because it waits for its Calls? The lab expects a new leader within 5 s"
             )
 
 
@@ -346,9 +359,8 @@ def needless_elections(trial: TrialIndex) -> Iterator[str]:
     if len(pauses) >= 3 and 2 * len(pauses) >= len(candidates) and max(pauses) <= 4 * min(pauses):
         yield (
             f"{len(pauses)} times a server asked for votes although its leader was connected, in the median "
-            f"{statistics.median(pauses):.2f} s after the last AppendEntries to it: does the leader go on sending "
-            "heartbeats, does each reset the election timer, and are election timeouts several times longer than the "
-            "time between them?"
+            f"{statistics.median(pauses):.2f} s after the last AppendEntries to it{GUESS}: are election timeouts "
+            "several times longer than the time between heartbeats, and does each heartbeat reset the timer?"
         )
 
 
@@ -363,10 +375,23 @@ def simultaneous_candidates(trial: TrialIndex) -> Iterator[str]:
     if 3 * sum(len(servers) for _, servers in together) >= len(starts):
         for time, servers in together:
             yield (
-                f"{named(servers)} asked for votes within {1000 * SIMULTANEOUS:.0f} ms, at {time:.3f} s: does "
+                f"{named(servers)} asked for votes within {1000 * SIMULTANEOUS:.0f} ms, at {time:.3f} s{GUESS}: does "
                 "each server check its election timer every 10 ms or so, and draw its timeout at random? Servers that "
                 "check it rarely, at the same moments, start elections together"
             )
+
+
+def election_storm(trial: TrialIndex) -> Iterator[str]:
+    """A server started elections much faster than any election timeout allows, and no line cancels a Timer."""
+    line = next(code_patterns.uncancelled_timers(trial.source), None)
+    for server in sorted(trial.servers) if line else ():
+        starts = [requests[0].sent.time for (s, _, _), requests in trial.elections.items() if s == server]
+        for first, last in zip(starts, starts[STORM - 1 :], strict=False):
+            if last - first < STORM_TIME:
+                yield (
+                    f"server {server} started {STORM} elections within {last - first:.2f} s, from {first:.3f} s on; "
+                    f"{describe([line])} starts a Timer, and no line cancels one, so old Timers still fire"
+                )
 
 
 def no_lasting_leader(trial: TrialIndex) -> Iterator[str]:
@@ -377,4 +402,7 @@ def no_lasting_leader(trial: TrialIndex) -> Iterator[str]:
     terms = {call.term for call in trial.calls_of("append") if call.sent.time > since}
     if not terms or len(terms) > 5:
         what = f"they had leaders in {len(terms)} terms" if terms else "none of them sent AppendEntries"
-        yield f"all servers were connected from {since:.1f} s to the end, and {what}: do the tests of part 2A pass?"
+        yield (
+            f"all servers were connected from {since:.1f} s to the end, and {what}{GUESS}: do the tests of part 2A "
+            "pass?"
+        )

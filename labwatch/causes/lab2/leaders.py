@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from labwatch import journal as j
 from labwatch.causes import pointers
-from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, at, by_link
+from labwatch.causes.common import GUESS, MANY_REFUSALS, REACTION_TIME, at, by_link
 from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 
@@ -54,7 +54,7 @@ def too_many_heartbeats(trial: TrialIndex) -> Iterator[str]:
             often = f"every {1000 * interval:.0f} ms" if interval >= 0.001 else "one right after another"
             yield (
                 f"server {calls[0].sent.server}, leader of term {calls[0].term}, sent server {calls[0].sent.to} "
-                f"AppendEntries without entries {often}: the lab allows about ten a second; see "
+                f"AppendEntries without entries {often}: the lab allows about ten a second{GUESS}; see "
                 f"{pointers.way_to_call(trial, 'append')}"
             )
 
@@ -76,7 +76,7 @@ def heartbeats_to_itself(trial: TrialIndex) -> Iterator[str]:
             if later and later[0][2] == call.term and not later[0][3]:
                 yield (
                     f"server {server} sent AppendEntries of term {call.term} to itself, at {at(call.sent)}, and said "
-                    f"at {later[0][0]:.3f} s that it does not lead that term: see {trial.call_site('append')}"
+                    f"at {later[0][0]:.3f} s that it does not lead that term{GUESS}: see {trial.call_site('append')}"
                 )
 
 
@@ -98,7 +98,7 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
                 place = f"after {trial.call_site(call.kind)}" if in_reply else f"in {trial.handler(call.kind)}"
                 yield (
                     f"server {receiver.server} received {message} with term {term} at {at(receiver)}, and said at "
-                    f"{time:.3f} s that its term is {said}: does it adopt a newer term {place}?"
+                    f"{time:.3f} s that its term is {said}{GUESS}: does it adopt a newer term {place}?"
                     f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
                 )
 
@@ -123,7 +123,7 @@ def kept_leading(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {server} led term {max(candidacies)}, and at {time:.3f} s it acted as leader of term {term}, "
                 f"which it had only learned from {source}. A server that adopts a newer term becomes a follower "
-                f"(Figure 2, All Servers, rule 2): {_stepping_down(trial, server, term, call)}"
+                f"(Figure 2, All Servers, rule 2){GUESS}: {_stepping_down(trial, server, term, call)}"
             )
 
 
@@ -159,6 +159,6 @@ def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:
             if time < call.began.time:
                 yield (
                     f"server {call.sent.to} accepted AppendEntries of term {call.term} from server "
-                    f"{call.sent.server} at {at(call.began)}, but was in term {term} at {time:.3f} s: does "
+                    f"{call.sent.server} at {at(call.began)}, but was in term {term} at {time:.3f} s{GUESS}: does "
                     f"{trial.handler('append')} refuse older leaders?"
                 )

@@ -26,6 +26,7 @@ LOCKS: Diagnoses = (threads.call_with_lock_held, threads.lock_taken_twice)
 
 PITFALLS: Diagnoses = (
     persistence.decoded_empty_state,
+    persistence.decoded_none,
     pitfalls.untyped_field,
     pitfalls.lost_reply,
     pitfalls.decoded_dicts,
@@ -33,6 +34,7 @@ PITFALLS: Diagnoses = (
     pitfalls.called_target,
     pitfalls.unreleased_lock,
     pitfalls.milliseconds_for_seconds,
+    elections.election_storm,
 )
 """Python mistakes that explain everything else. If one of these applies, it is the only cause."""
 
@@ -42,6 +44,7 @@ DEFECTS: Diagnoses = (
     replication.next_index_below_1,
     rules.broken_rule,
     replication.removed_accepted_entries,
+    replication.refused_what_it_had_accepted,
     *LOCKS,
     interface.wrong_return_value,
     interface.wrong_term_from_start,
@@ -66,6 +69,7 @@ SYMPTOMS: Diagnoses = (
     leaders.too_many_heartbeats,
     elections.heartbeats_do_not_reset_the_timer,
     elections.term_of_request_ignored,
+    elections.newer_log_refused,
     elections.no_votes_granted,
     elections.voters_never_stand,
     elections.split_votes,

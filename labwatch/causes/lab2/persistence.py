@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from labwatch.causes import pointers
-from labwatch.causes.common import where
+from labwatch.causes.common import GUESS, where
 from labwatch.source.code_places import describe
 from labwatch.views.trial_index import TrialIndex
 
@@ -23,6 +24,17 @@ def decoded_empty_state(trial: TrialIndex) -> Iterator[str]:
         yield (
             f"{error.line or 'the solution'} decodes saved data at the first start of a server, when the saved state "
             "and the snapshot are empty: decode them only if they are not empty"
+        )
+
+
+def decoded_none(trial: TrialIndex) -> Iterator[str]:
+    """labgob found None where the solution had asked for another type."""
+    error = trial.evidence.error
+    found = re.search(r"labgob: cannot decode (.+?): Expected .*, got `null` - at `\$`$", error.text) if error else None
+    if error and found:
+        yield (
+            f"the value that {error.line or 'the solution'} decodes was saved as None: write `Decode({found[1]} | "
+            "None)`"
         )
 
 
@@ -61,8 +73,10 @@ def _describe(trial: TrialIndex, server: int, start: float, before: str, after: 
     if reason := pointers.never_called(trial, lines):
         return f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}"
     if function := _last_change(trial, server, max(saves), start):
-        return f"{said}: does it save after every change, also in {function}?"
-    return f"{said}: does it save after every change, and does Make reach {lines[0]}, which reads the saved state?"
+        return f"{said}{GUESS}: does it save after every change, also in {function}?"
+    return (
+        f"{said}{GUESS}: does it save after every change, and does Make reach {lines[0]}, which reads the saved state?"
+    )
 
 
 def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from labwatch import journal as j
 from labwatch.causes import pointers
-from labwatch.causes.common import MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
+from labwatch.causes.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
 from labwatch.causes.lab2.interface import wrong_first_index
 from labwatch.causes.lab2.leaders import obeyed_older_leader
 from labwatch.source import code_patterns
@@ -36,7 +36,7 @@ def no_entries_sent(trial: TrialIndex) -> Iterator[str]:
         if any((c.sent.server, c.term) == leads and c.sent.time > took.time + REACTION_TIME for c in sent):
             yield (
                 f"server {took.server} accepted a command at {at(took)}, with index {took.index}, and remained leader, "
-                f"but no AppendEntries ever contained an entry: see {trial.call_site('append')}"
+                f"but no AppendEntries ever contained an entry{GUESS}: see {trial.call_site('append')}"
             )
 
 
@@ -63,7 +63,7 @@ def no_op_sent(trial: TrialIndex) -> Iterator[str]:
                 )
             else:
                 yield (
-                    f"{said}: Entries must begin after PrevLogIndex, without the placeholder at index 0; see "
+                    f"{said}: Entries must begin after PrevLogIndex, without the placeholder at index 0{GUESS}; see "
                     f"{trial.call_site('append')}"
                 )
 
@@ -77,7 +77,7 @@ def everything_refused(trial: TrialIndex) -> Iterator[str]:
     if len(first) >= 5:
         yield (
             f"all {len(replies)} replies to AppendEntries have Success False, also {len(first)} with PrevLogIndex 0, "
-            f"which matches every log: see {trial.handler('append')}"
+            f"which matches every log{GUESS}: see {trial.handler('append')}"
         )
 
 
@@ -104,8 +104,8 @@ def majority_not_committed(trial: TrialIndex) -> Iterator[str]:
                 question = f"does the leader count its own copy?{pointers.see(counting, ' See')}"
             yield (
                 f"server {leader.server}, leader of term {leader.term}, and {named(followers)} had entry {index} "
-                f"by {majority:.3f} s, a majority, but LeaderCommit was still {leader.commit} at {leader.last:.3f} s: "
-                f"{question}{pointers.hidden_errors(trial)}"
+                f"by {majority:.3f} s, a majority, but LeaderCommit was still {leader.commit} at {leader.last:.3f} s"
+                f"{GUESS}: {question}{pointers.hidden_errors(trial)}"
             )
 
 
@@ -153,8 +153,8 @@ def entry_added_twice(trial: TrialIndex) -> Iterator[str]:
             if len(came) > 1 and came[1].number < put.number:
                 yield (
                     f"entry {earlier} came twice to server {server}, at {at(came[0])} and {at(came[1])}, and was added "
-                    f"twice: the server applied {short_repr(put.command)} at indices {earlier} and {index}. Does "
-                    f"{trial.handler('append')} skip the entries that its log already has?"
+                    f"twice: the server applied {short_repr(put.command)} at indices {earlier} and {index}{GUESS}. "
+                    f"Does {trial.handler('append')} skip the entries that its log already has?"
                 )
 
 
@@ -177,7 +177,7 @@ def entry_differs_from_leader(trial: TrialIndex) -> Iterator[str]:
                 yield (
                     f"server {server} applied {short_repr(put.command)} at index {index}, at {at(put)}, but its "
                     f"leader, server {leader}, has {short_repr(others[leader].command)} there"
-                    f"{question and ': does '}{question}"
+                    f"{GUESS}{question and ': does '}{question}"
                 )
 
 
@@ -230,14 +230,14 @@ def committed_too_early(trial: TrialIndex) -> Iterator[str]:
             if install := next((c for c in installs if (c.message.lastincludedindex or 0) >= index), None):
                 yield (
                     f"server {server} received a snapshot up to index {install.message.lastincludedindex} at "
-                    f"{at(install.began)}, and put entry {index} on applyCh in its place: does "
+                    f"{at(install.began)}, and put entry {index} on applyCh in its place{GUESS}: does "
                     f"{trial.handler('install')} pass the snapshot to the thread that applies, and is it put first?"
                     f"{pointers.see(pointers.puts(trial), ' See also')}"
                 )
             else:
                 yield (
                     f"server {server} applied index {index} at {at(put)}, but no leader had sent it a LeaderCommit "
-                    f"above {most}: does {trial.handler('append')} wait for that?"
+                    f"above {most}{GUESS}: does {trial.handler('append')} wait for that?"
                 )
 
 
@@ -258,8 +258,8 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[str]:
             if call.yes and previous > last[server]:
                 yield (
                     f"server {server} accepted AppendEntries with PrevLogIndex {previous}, at {at(began)}, but "
-                    f"had only been sent entries up to {last[server]}: does {trial.handler('append')} refuse when its "
-                    "log is too short?"
+                    f"had only been sent entries up to {last[server]}{GUESS}: does {trial.handler('append')} refuse "
+                    "when its log is too short?"
                 )
             if call.entries and call.yes is not False:
                 last[server] = max(last[server], call.last)
@@ -289,7 +289,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
                     f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
                     f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
                     f"{last[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
-                    f"go back (the end of section 5.3); see {trial.handler('append')}"
+                    f"go back (the end of section 5.3){GUESS}; see {trial.handler('append')}"
                     f"{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ', and how nextIndex changes in')}"
                 )
                 break
@@ -313,7 +313,7 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[str]:
             if call.sent.time >= refused and call.previous is not None and call.previous < min(first, 0):
                 yield (
                     f"server {call.sent.server} sent server {call.sent.to} PrevLogIndex {call.previous} at "
-                    f"{at(call.sent)}, after a refusal: {advice}; see {line or trial.call_site('append')}"
+                    f"{at(call.sent)}, after a refusal: {advice}{GUESS}; see {line or trial.call_site('append')}"
                 )
     last = max(refusals, key=answered_at, default=None)
     if line and last and (last.previous or 0) - step < first and any("IndexError" in e for e in trial.errors):
@@ -348,9 +348,33 @@ def removed_accepted_entries(trial: TrialIndex) -> Iterator[str]:
         ):
             yield (
                 f"server {to} accepted entries up to {known.last} at {at(arrived)}, and removed those after "
-                f"{call.last} at {at(began)}, when a shorter AppendEntries arrived late: does "
+                f"{call.last} at {at(began)}, when a shorter AppendEntries arrived late{GUESS}: does "
                 f"{trial.handler('append')} remove only entries that conflict with new ones?"
             )
+
+
+def refused_what_it_had_accepted(trial: TrialIndex) -> Iterator[str]:
+    """After InstallSnapshot, a follower refused a PrevLogIndex up to which it had accepted its leader's entries."""
+    accepted: dict[tuple[int, int, int | None], Call] = {}  # by follower, incarnation and term: with the highest index
+    installed: dict[tuple[int, int, int | None], Call] = {}  # the last InstallSnapshot that ends before this index
+    for call, began in trial.received("append", "install") if trial.counts_from_one() else ():
+        key = began.server, began.incarnation, call.term
+        known, install = accepted.get(key), installed.get(key)
+        if call.kind == "install":
+            if known and (call.message.lastincludedindex or known.last) < known.last:
+                installed[key] = call
+        elif call.answer.success and (known is None or call.last > known.last):
+            accepted[key] = call
+            installed.pop(key, None)
+        elif known and install and call.log_differs and call.previous == known.last:
+            snapshots = (e.index for e in trial.servers[began.server].snapshots if e.time <= began.time)
+            if max(snapshots, default=0) < known.last:  # a Raft may refuse an index that its snapshot covers
+                yield (
+                    f"server {began.server} accepted entries up to {known.last} at {at(known.began)}, and refused "
+                    f"PrevLogIndex {known.last} of the same leader at {at(began)}. In between, it received a snapshot "
+                    f"up to index {install.message.lastincludedindex}: a follower keeps the entries that follow a "
+                    f"snapshot which its log matches (Figure 13, rule 6){GUESS}; see {trial.handler('install')}"
+                )
 
 
 def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
@@ -372,8 +396,8 @@ def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
             first = again[0].sent
             yield (
                 f"server {first.server} sent server {first.to} entries that it had accepted long before, {len(again)} "
-                f"times from {at(first)} on: are nextIndex and matchIndex updated after {trial.call_site('append')}?"
-                f"{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ' See')}"
+                f"times from {at(first)} on{GUESS}: are nextIndex and matchIndex updated after "
+                f"{trial.call_site('append')}?{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ' See')}"
             )
 
 
@@ -394,6 +418,6 @@ def lost_call_taken_for_refusal(trial: TrialIndex) -> Iterator[str]:
             first = lost[0].sent
             yield (
                 f"server {first.server} decreased nextIndex of server {first.to} {len(lost)} times after a Call that "
-                f"returned False, such as the one at {at(first)}: no reply is no refusal; see "
+                f"returned False, such as the one at {at(first)}: no reply is no refusal{GUESS}; see "
                 f"{trial.call_site('append')}"
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labwatch.causes import pointers
-from labwatch.causes.common import answered_at, first_message
+from labwatch.causes.common import GUESS, answered_at, first_message
 from labwatch.causes.lab2.elections import claims_to_lead, leader_without_votes
 from labwatch.causes.lab2.interface import start_on_a_follower
 from labwatch.causes.lab2.leaders import kept_leading, obeyed_older_leader
@@ -26,7 +26,7 @@ def broken_rule(trial: TrialIndex) -> Iterator[str]:
         any(removed_accepted_entries(trial)) or any(obeyed_older_leader(trial))
     ):
         return  # the voter had lost its log before
-    yield f"the paper forbids this: {broken.message}{_place(trial, broken)}"
+    yield f"the paper forbids this: {broken.message}{GUESS}{_place(trial, broken)}"
 
 
 def _place(trial: TrialIndex, broken: Broken) -> str:
@@ -53,26 +53,17 @@ def _answered_by(trial: TrialIndex, event: int) -> Call | None:
 
 
 def _place_of_reply(trial: TrialIndex, broken: Broken, call: Call) -> str:
-    """The same for a rule that the reply to this Call has broken."""
-    server = trial.servers[call.sent.to]
-    if broken.rule == "entry not saved" and server.snapshots:
-        return ""  # after a snapshot, a wrong index can make the handler believe that it has the entry
-    place = f"; the reply came from {trial.handler(call.kind)}"
+    """The same for a rule that the reply to this Call has broken.
+
+    The handler is not named, because it often answers rightly, from fields that another function has changed.
+    """
     # A vote for an older log contradicts something that precedes both events.
     since = 0.0 if broken.rule == "vote for an older log" else trial.time_of(broken.events[0])
-    restarts = [time for time in server.starts[1:] if since < time < answered_at(call)]
-    requests = (c.sent for c in trial.calls_of("vote") if c.sent.server == call.sent.to)
-    was_candidate = any(request.number == broken.events[0] for request in requests)
-    election = [pointers.election(trial)] if was_candidate else []
-    if restarts and call.kind == "vote":
-        lost = {"vote for an older log": "log", "older term": "term"}.get(broken.rule, "vote")
-        place += f"; server {call.sent.to} was restarted at {restarts[-1]:.3f} s: did it save and read its {lost}?"
-        if lost == "term":
-            return place + pointers.see(pointers.term_adopters(trial), " See also")
-        return place + pointers.see(election, " See also")
-    if broken.rule == "vote for an older log":
-        return f"{place}: does it compare the logs, and does {trial.handler('append')} store what it acknowledges?"
-    return place + pointers.see(election, "; also see whether votedFor is set in")
+    restarts = [time for time in trial.servers[call.sent.to].starts[1:] if since < time < answered_at(call)]
+    if not restarts or call.kind != "vote":
+        return ""
+    lost = {"vote for an older log": "log", "older term": "term"}.get(broken.rule, "vote")
+    return f"; server {call.sent.to} was restarted at {restarts[-1]:.3f} s: did it save and read its {lost}?"
 
 
 def _is_explained(trial: TrialIndex, rule: str) -> bool:

@@ -6,7 +6,7 @@ import bisect
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labwatch.causes.common import REACTION_TIME, at
+from labwatch.causes.common import GUESS, REACTION_TIME, at
 from labwatch.causes.lab2.leaders import intervals
 from labwatch.source import code_patterns
 from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
@@ -46,10 +46,11 @@ def slow_handlers(trial: TrialIndex) -> Iterator[str]:
         return
     call, began = slow[0]
     duration = f"took {call.handled - began:.1f} s" if call.handled else "never returned"
-    pause = next((f", such as at {line}" for line in code_patterns.pauses_in_with(trial.source)), "")
+    lines = code_patterns.pauses_in_with(trial.source)
+    question = next((f"{GUESS}: does a thread wait while it holds the lock, such as at {line}?" for line in lines), "")
     yield (
         f"{len(slow)} of {requests} RPC handlers took longer than {SLOW_HANDLER} s: {call.sent.request.method} at "
-        f"server {call.sent.to}, from {began:.3f} s on, {duration}: does a thread wait while it holds the lock{pause}?"
+        f"server {call.sent.to}, from {began:.3f} s on, {duration}{question}"
     )
 
 
@@ -100,7 +101,7 @@ def calls_wait_for_calls(trial: TrialIndex) -> Iterator[str]:
             )
         else:
             yield (
-                f"server {server} calls one peer after another: {observed}; use one thread for each Call: see "
+                f"server {server} calls one peer after another: {observed}; use one thread for each Call{GUESS}: see "
                 f"{trial.call_site(first.kind)}"
             )
 
@@ -113,8 +114,8 @@ def silent_during_a_call(trial: TrialIndex) -> Iterator[str]:
     for call, follower, until in _silences(trial) if not _sends_during_calls(trial) else ():
         yield (
             f"server {call.sent.server}, leader of term {call.term}, sent server {follower} nothing from "
-            f"{call.sent.time:.3f} s to {until:.3f} s, while its Call to server {call.sent.to} had not returned: does "
-            f"each Call have a thread of its own? See {trial.call_site('append')}"
+            f"{call.sent.time:.3f} s to {until:.3f} s, while its Call to server {call.sent.to} had not "
+            f"returned{GUESS}: does each Call have a thread of its own? See {trial.call_site('append')}"
         )
 
 

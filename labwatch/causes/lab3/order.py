@@ -18,6 +18,7 @@ RAFT_FAULTS: lab2.Diagnoses = (
     interface.start_on_a_follower,
     rules.broken_rule,
     replication.removed_accepted_entries,
+    replication.refused_what_it_had_accepted,
     interface.wrong_return_value,
     interface.wrong_term_from_start,
     interface.wrong_first_index,
@@ -64,6 +65,7 @@ STALLED_RAFT: lab2.Diagnoses = (
     leaders.rare_heartbeats,
     replication.no_entries_sent,
     elections.heartbeats_do_not_reset_the_timer,
+    elections.newer_log_refused,
     elections.no_votes_granted,
     elections.voters_never_stand,
     elections.split_votes,
@@ -81,7 +83,7 @@ STALLED_RAFT: lab2.Diagnoses = (
 
 def likely_in_lab_3(trial: TrialIndex, evidence: ServiceEvidence) -> list[str]:
     service = ServiceIndex(trial, evidence)
-    if empty := first_message([persistence.decoded_empty_state], trial):
+    if empty := first_message([persistence.decoded_empty_state, persistence.decoded_none], trial):
         return empty
     if pitfall := first_message(lab2.PITFALLS, trial):
         return _in_raft(pitfall)

@@ -21,18 +21,6 @@ def looks_repeated(service: ServiceIndex, operation: Operation) -> Iterator[str]
     yield from _decreased_number(service, operation)
 
 
-def ask_about_number_0(service: ServiceIndex, operation: Operation) -> str:
-    """A sentence to add to a cause if an operation's request lacks a number that others have, because 0 is not sent."""
-    answer = service.answer(operation)
-    if answer is None:
-        return ""
-    firsts = (service.calls(other)[0] for other in service.operations)
-    most = max(len(_identity(call.args, call.operation)) for call in firsts)
-    if len(_identity(answer.args, operation)) == most:
-        return ""
-    return f" Or does a server take the number 0 for an executed one?{see(service.clerk(operation), ' See')}"
-
-
 def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[str]:
     """A request of another operation was equal to one of this operation, apart from the kind, key and value.
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labwatch.causes.common import at, describe_fields, named, where
+from labwatch.causes.common import GUESS, at, describe_fields, named, where
 from labwatch.causes.pointers import see, way_to_call
 from labwatch.source import code_patterns
 from labwatch.source.code_places import describe
@@ -47,8 +47,8 @@ def waits_with_lock(service: ServiceIndex) -> Iterator[str]:
             other = next((t for t in threads if t.awaits and t.awaits.holder == holder.ident), None)
             needs = f", and {other.name} needs that lock at {_line(other)}" if other else ""
             yield (
-                f"{holder.name} waits at {_line(holder)} while it holds {holder.holds[0]}{needs}: do not wait with the "
-                "lock held"
+                f"{holder.name} waits at {_line(holder)} while it holds {holder.holds[0]}{needs}{GUESS}: do not wait "
+                "with the lock held"
             )
 
 
@@ -89,15 +89,15 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[str]:
         if thread.server == leader.server and thread.call.endswith("Channel.put"):
             yield (
                 f"server {leader.server} has committed entry {leader.commit}, but its service has not read applyCh "
-                f"since {time:.3f} s, when entry {index} was due: {_ask_for_reader(service)}"
+                f"since {time:.3f} s, when entry {index} was due{_ask_for_reader(service)}"
             )
 
 
 def _ask_for_reader(service: ServiceIndex) -> str:
     reader = service.places.applying()
     if reader and (unused := service.places.unused_before(reader[0])):
-        return f"no line calls or starts {describe([unused])}"
-    return f"where does the thread that reads it wait, or has it ended?{see(reader, ' See')}"
+        return f": no line calls or starts {describe([unused])}"
+    return f"{GUESS}: where does the thread that reads it wait, or has it ended?{see(reader, ' See')}"
 
 
 def handler_waits(service: ServiceIndex) -> Iterator[str]:
@@ -112,8 +112,8 @@ def handler_waits(service: ServiceIndex) -> Iterator[str]:
         said = f"a handler of server {call.server} has waited{f' at {line}' if line else ''} for {operation}"
         if applied := entry.applied.get(call.server):
             yield (
-                f"{said}, though its entry {entry.index} came out of applyCh at {at(applied)}: is the handler woken, "
-                "also for a repeated operation, or if the entry is applied before the handler begins to wait?"
+                f"{said}, though its entry {entry.index} came out of applyCh at {at(applied)}{GUESS}: is the handler "
+                "woken, also for a repeated operation, or if the entry is applied before the handler begins to wait?"
             )
         elif over := _end_of_term(trial, entry):
             yield (
@@ -154,7 +154,7 @@ def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[str]:
             clerk = service.clerk(operation)
             yield (
                 f"in the last {LONG:g} s, the clerk sent all {len(calls)} requests for {operation} to "
-                f"{named({call.server for call in calls})}, while server {leader} led: does it try every server?"
+                f"{named({call.server for call in calls})}, while server {leader} led{GUESS}: does it try every server?"
                 f"{see([*clerk, *(helper for line in clerk for helper in service.places.helpers(line))], ' See')}"
             )
         if not answered or not service.shows_operations():
@@ -172,12 +172,12 @@ def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall
         clerk, server = clerk and f"{clerk}.", see([*service.handler(operation), *service.places.applying()], " See")
         yield (
             f"{said}. Entry {entries[0].index} with this operation had come out of its applyCh at "
-            f"{at(entries[0].applied[call.server])}. If that reply is right, does the clerk accept it?{clerk} If it is "
-            f"wrong, is the waiting handler told of the entry, also for a repeated operation?{server}"
+            f"{at(entries[0].applied[call.server])}{GUESS}. If that reply is right, does the clerk accept it?{clerk} "
+            f"If it is wrong, is the waiting handler told of the entry, also for a repeated operation?{server}"
         )
-    elif not any(entry.took.server == call.server for entry in service.entries(operation)):
+    elif not service.has_started_during(call):
         both = see([*service.handler(operation), *service.clerk(operation)], " See")
-        yield f"{said}, without passing it to Start: is that reply right, and does the clerk accept it?{both}"
+        yield f"{said}, without passing it to Start{GUESS}: is that reply right, and does the clerk accept it?{both}"
 
 
 # --- the speed test ---
@@ -219,7 +219,7 @@ def _slow_step_sentences(service: ServiceIndex) -> Sequence[str]:
         "a clerk usually needs {} until it asks the leader: does it begin with the server that answered last, at once?",
         "",  # until Start returns
         f"the leader usually sends an entry only {{}} after {start} has returned: Start waits for the next heartbeat. "
-        f"Send entries at once; see {way_to_call(service.trial, 'append')}",
+        f"Send entries at once{GUESS}; see {way_to_call(service.trial, 'append')}",
         "",  # until a majority has the entry
         "the leader's Raft usually puts an entry on applyCh only {} after a majority has it: commit when the reply "
         "arrives, and wake the thread that applies, instead of polling",
@@ -259,8 +259,8 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[str]:
             )
         elif made and made[-1].size > 2 * made[0].size:
             yield (
-                f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes: does the service "
-                "keep something for each operation? The last operation of each clerk is enough"
+                f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes{GUESS}: does the "
+                "service keep something for each operation? The last operation of each clerk is enough"
             )
 
 
@@ -272,11 +272,12 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[str]:
     said = f"the state of server {server} grew from {full.state} bytes at {at(full)} to {known.saves[-1].state} bytes"
     if not made and len(applied) > 10:
         yield (
-            f"{said}, and its service did not call Snapshot for {len(applied)} applied entries: does every server "
-            f"compare RaftStateSize() with maxraftstate after each entry?{see(service.places.trimming(), ' See')}"
+            f"{said}, and its service did not call Snapshot for {len(applied)} applied entries{GUESS}: does every "
+            "server compare RaftStateSize() with maxraftstate after each "
+            f"entry?{see(service.places.trimming(), ' See')}"
         )
     elif made and made[-1].index in applied[-10:] and made[-1].number < known.saves[-1].number:
         yield (
-            f"{said}, though its service passed a snapshot up to index {made[-1].index} at {at(made[-1])}: does "
+            f"{said}, though its service passed a snapshot up to index {made[-1].index} at {at(made[-1])}{GUESS}: does "
             f"Snapshot{where(service.trial.source.head('Snapshot'))} discard the log up to its index, and save?"
         )

@@ -9,8 +9,8 @@ from typing import Any
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
-from labwatch.causes.common import at, describe_fields
-from labwatch.causes.lab3.request_numbers import ask_about_number_0, looks_repeated
+from labwatch.causes.common import GUESS, at, describe_fields
+from labwatch.causes.lab3.request_numbers import looks_repeated
 from labwatch.causes.pointers import see
 from labwatch.source.lines import Line
 from labwatch.views.service_index import Entry, ServiceIndex, fields_of
@@ -63,8 +63,8 @@ def changed_command(service: ServiceIndex) -> Iterator[str]:
             ):
                 yield (
                     f"entry {entry.index} was {short_repr(before)} when server {first.server} applied it, and "
-                    f"{short_repr(applied.command)} at server {applied.server}: does the service change a command "
-                    "that has come out of applyCh? Raft's log contains the same object"
+                    f"{short_repr(applied.command)} at server {applied.server}{GUESS}: does the service change a "
+                    "command that has come out of applyCh? Raft's log contains the same object"
                 )
 
 
@@ -112,8 +112,8 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
     for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
         for restored in _restored_snapshots(service, server, range(first.index, last.index)):
             yield (
-                f"{said}, and in between, {restored}. Do servers recognise a repeated operation, and do they restore "
-                f"the table for that from the snapshot?{see(_executing_and_decoding(service), ' See')}"
+                f"{said}, and in between, {restored}{GUESS}. Do servers recognise a repeated operation, and do they "
+                f"restore the table for that from the snapshot?{see(_executing_and_decoding(service), ' See')}"
             )
     yield (
         f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once"
@@ -133,11 +133,10 @@ def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradictio
     equal = [o for o in service.operations if (o.key, o.value) == (write.key, write.value) and o.kind != "Get"]
     if contradiction.kind != "repeated" or len(entries) != 1 or len(equal) != 1:
         return
-    question = "do servers share their data, in a global or class variable, or does a handler execute it too?"
-    if any(known.snapshots for known in service.trial.servers.values()):
-        question += " Or does a snapshot contain entries after its index?"
-    question += see(service.places.applying(), " See")
-    yield f"{write} was executed twice, though only entry {entries[0].index} of the log contains it: {question}"
+    yield (
+        f"{write} was executed twice, though only entry {entries[0].index} of the log contains it"
+        f"{see(service.places.applying())}"
+    )
 
 
 def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> Iterator[str]:
@@ -181,13 +180,18 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
     yield from looks_repeated(service, write)
     if answer and started:
         when = _instead_of_waiting(service, started[-1], answer.ended)
-        cause = f"{said}: server {answer.server} answered {when}{see(service.handler(write), ' See')}"
-        yield _followed_by(cause, ask_about_number_0(service, write))
-    if answer:
+        yield f"{said}: server {answer.server} answered {when}{see(service.handler(write), ' See')}"
+    if answer and (others := service.unrecognised(write)):
         yield (
-            f"{said}: server {answer.server} answered without passing it to Start. Does the server confirm only what "
-            "it has executed, and does the clerk retry until then?"
-            f"{see([*service.handler(write), *service.clerk(write)], ' See')}"
+            f"{said}: while server {others[-1].took.server} had this request, it passed "
+            f"{short_repr(others[-1].took.command)} to Start, which lacks the operation's key or "
+            f"value{see(service.handler(write))}"
+        )
+    if answer and not service.has_started_during(answer):
+        yield (
+            f"{said}: server {answer.server} answered without passing it to Start{GUESS}. Does the server confirm only "
+            "what it has executed, and does the clerk retry until "
+            f"then?{see([*service.handler(write), *service.clerk(write)], ' See')}"
         )
 
 
@@ -215,11 +219,11 @@ def _instead_of_waiting(service: ServiceIndex, entry: Entry, answered: float) ->
     other = service.trial.put.get(entry.index, {}).get(entry.took.server)
     if other and other.time <= answered and not entry.applied:
         return (
-            f"after another command had come out of applyCh at index {entry.index}, which Start had returned. Does the "
-            "handler check that the applied operation is its own?"
+            f"after another command had come out of applyCh at index {entry.index}, which Start had returned{GUESS}. "
+            "Does the handler check that the applied operation is its own?"
         )
     return (
-        f"at {answered:.3f} s, before it had applied entry {entry.index}. Does the handler wait until its own "
+        f"at {answered:.3f} s, before it had applied entry {entry.index}{GUESS}. Does the handler wait until its own "
         "operation comes out of applyCh, and report an error if it gives up?"
     )
 
@@ -234,7 +238,7 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
         said = f"{operation} returned without a confirmation"
     question = f"does the clerk retry until a server confirms the operation?{see(service.clerk(operation), ' See')}"
     if answer.reply is None:
-        yield f"{said}, and its last Call, to server {answer.server}, returned False: {question}"
+        yield f"{said}, and its last Call, to server {answer.server}, returned False{GUESS}: {question}"
         return
     status = _status(answer.reply, operation)
     confirmations, refusals = [], []
@@ -248,7 +252,9 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
     if status == max(confirmations[-100:], key=confirmations.count, default=None):
         return  # the usual confirmation
     if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
-        cause = f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}: {question}"
+        cause = (
+            f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}{GUESS}: {question}"
+        )
         unusual = f" Does the server fill in its reply?{see(service.handler(operation), ' See')}"
         yield _followed_by(cause, "" if status else unusual)
 
@@ -326,9 +332,9 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
     by_server = _servers_that_showed(service, write)
     if (applied := entry.applied.get(server)) and answer.sent < applied.time and server not in by_server:
         yield (
-            f"{said}, and server {server} applied that entry only while it handled the Get. Does the handler wait "
-            "until its own operation comes out of applyCh, and read the value only then? Does every server execute it?"
-            f"{see([*service.handler(contradiction.get), *service.places.applying()], ' See')}"
+            f"{said}, and server {server} applied that entry only while it handled the Get{GUESS}. Does the handler "
+            "wait until its own operation comes out of applyCh, and read the value only then? Does every server "
+            f"execute it?{see([*service.handler(contradiction.get), *service.places.applying()], ' See')}"
         )
     restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
     if restored:
@@ -340,16 +346,10 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
     if server not in by_server and entry.took.server in by_server:
         yield (
             f"{said}. Its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
-            f"not: does every server execute all that comes out of applyCh?{see(service.places.applying(), ' See')}"
+            f"not{GUESS}: does every server execute all that comes out of "
+            f"applyCh?{see(service.places.applying(), ' See')}"
         )
-    skip = f"did server {server} skip it, for example as a repeated operation"
-    executing, number_0 = service.places.applying(), ask_about_number_0(service, write)
-    if write.kind == "Put" and contradiction.kind == "replaced":
-        yield f"{said}: {skip}, or does a Put keep the old value?{see(executing, ' See')}"
-    if not contradiction.get.value:
-        way = see([*executing, *service.handler(contradiction.get)[:1], *service.clerk(contradiction.get)], " See")
-        yield _followed_by(f"{said}: {skip}, or does the result of the Get not reach its clerk?{way}", number_0)
-    yield _followed_by(f"{said}: {skip}, or undo it with a later one?{see(executing, ' See')}", number_0)
+    yield said + see(service.places.applying())
 
 
 def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:

@@ -239,6 +239,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     header, *events = journal_in(lab, f"out/{names[1]}")
     broken, said = header.pop("broken"), events[-1]["n"]
     assert header.pop("causes") == list(records[1].causes)
+    assert header.pop("recorded_facts") == list(records[1].facts)
     assert header.pop("unsent")["Raft.RequestVote"][1] == {"Term": 0, "VoteGranted": False}
     assert header == {
         "schema": 1,
@@ -360,9 +361,10 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
         ]
     )
     result.stdout.no_fnmatch_line("*\033*")
-    title, repeat, empty, *lines = (lab.pytester.path / "out/logs/TestReElection2A-seed1.txt").read_text().splitlines()
+    head, _, table = (lab.pytester.path / "out/logs/TestReElection2A-seed1.txt").read_text().partition("\n\n")
+    (title, *_, repeat), lines = head.splitlines(), table.splitlines()
     assert title.startswith("TestReElection2A, seed 1: expected no leader")
-    assert (repeat.startswith("repeat with: pytest -m 2A -k TestReElection2A"), empty) == (True, "")
+    assert repeat.startswith("repeat with: pytest -m 2A -k TestReElection2A")
     assert "server 0" in lines[0]
     assert any("PAPER: server" in line for line in lines)
 

@@ -109,10 +109,10 @@ MISTAKES = {
     ),
     "appends in a Put": (
         {"self.data[op.Key] = op.Value": "self.data[op.Key] = self.data.get(op.Key, '') + op.Value"}, "TestBasic3A",
-        r"lacks the effect of client 0's Put\('0', ''\).* does a Put keep the old value",
+        r"lacks the effect of client 0's Put\('0', ''\).* though entry \d+ of the log contains it",
     ),
     "shares its data": (
-        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"only entry \d+ of the log contains it: do servers share their data",
+        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"only entry \d+ of the log contains it; see applier",
     ),
     "forgets the result of a repeated Get": (
         {'        if not self.commit(Op("Get"': '        again = self.done.get(args.Client) == args.Number\n        if not self.commit(Op("Get"',

@@ -17,7 +17,14 @@ LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", 
 
 FOLDERS = {
     "labsim": ["errors trace", "scheduler", "race", "modules", "world"],
-    "labwatch": ["message_fields", "journal recognition", "raft_rules source", "state", "views", "picture causes"],
+    "labwatch": [
+        "message_fields",
+        "journal recognition",
+        "raft_rules source",
+        "state",
+        "views",
+        "picture causes facts",
+    ],
     "labwatch.causes": ["common pointers", "lab2", "lab3"],
     "labrun": [
         "check_python lab_files library_folders moved_modules parts record report sanitize scoring trials_table version",

@@ -200,12 +200,17 @@ EXPLAINED = [
     ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "becomes a follower"),
     ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "see what follows the Call"),
     ("raft", "advanceCommitIndex | self.commitIndex", "delete", "TestBasicAgree2B", "LeaderCommit was still 0"),
-    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "can two threads put messages"),
+    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "can two threads put"),
     ("raft", "Start | self.persist()", "delete", "TestPersist32C", "save after every change, also in Start"),
     ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "in the Raft"),
     ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),
-    ("kvraft", "client.PutAppend | self.number", "delete", "TestOnePartition3A", "take the number 0"),
-    ("kvraft", "server.execute | self.data[op.Key] = op.Value", "delete", "TestOnePartition3A", "skip it"),
+    (
+        "kvraft",
+        "server.execute | self.data[op.Key] = op.Value",
+        "delete",
+        "TestOnePartition3A",
+        "of the log contains it",
+    ),
 ]
 
 
@@ -217,6 +222,22 @@ def test_cause_points_to_the_changed_function(solution: str, place: str, kind: s
     causes = next(filter(None, found), ())  # some changes fail only with some schedules
     assert any(words in cause for cause in causes), causes
     assert explanations.aim(causes, mutant) == "changed function", causes
+
+
+@pytest.mark.parametrize(
+    ("named", "lead"),
+    [
+        ("self.votes += 1", "changed line"),
+        ("self.votes = 1", "same field"),
+        ("self.votes = 0", "neither"),  # in the constructor
+        ("reply = RequestVoteReply()", "same function"),
+        ("self.currentTerm += 1", "neither"),
+    ],
+)
+def test_lead_of_the_output(named: str, lead: explanations.Lead) -> None:
+    mutant = find_mutant("raft", "askForVote | self.votes += 1", "twice")
+    number = max(n for n, line in enumerate(mutant.change.source.splitlines(), 1) if line.strip() == named)
+    assert explanations.lead(steps.Finding("lab", output=(f"in f (raft.py:{number})",)), mutant) == lead
 
 
 @pytest.mark.release

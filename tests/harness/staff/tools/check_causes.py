@@ -32,7 +32,7 @@ from labrun.parts import is_service_test  # noqa: E402
 from labrun.record import message_of, without_numbers  # noqa: E402
 from labrun.solution import locate  # noqa: E402
 from labrun.solution.service import find_service  # noqa: E402
-from labrun.trials.evidence import causes_of  # noqa: E402
+from labrun.trials.evidence import explain  # noqa: E402
 from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
 from labrun.watchers.rule_check import RuleCheck  # noqa: E402
 
@@ -80,7 +80,7 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Dia
         return Diagnosed(message, ())
     assert not trial.journal.failures, trial.journal.failures
     rules = RuleCheck.afterwards(trial.journal, test, virtual=True)
-    return Diagnosed(message, causes_of(trial, seen, rules.broken if rules else [], error))
+    return Diagnosed(message, explain(trial, seen, rules.broken if rules else [], error).causes)
 
 
 def read(path: Path) -> Raft:

@@ -1,31 +1,80 @@
-"""Check where the likely causes of a caught change point: a cause points to each function in which it names a line."""
+"""Check whether the output for a caught change leads to that change.
+
+`lead` looks at all lines that the failure, its facts and its causes name. `aim` looks at the likely causes of a trial
+without a recording: a cause points to each function in which it names a line.
+"""
 
 from __future__ import annotations
 
 import ast
+import difflib
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Literal, get_args
 
+from labwatch.state.instrument import CHANGING_METHODS
+
 from .changes import functions
 from .measurement import Measurement
+from .steps import Finding
 from .subject import Mutant
 
 Aim = Literal["elsewhere", "changed function", "caller or callee", "no place", "no cause"]
 """Where the causes of a failure point. "elsewhere" applies if a single one of them points only elsewhere."""
 
+Lead = Literal["changed line", "same field", "same function", "neither"]
+"""The best line that the output names. "same field" is a line that changes a field which the changed statement changes,
+itself, in its block or in the methods that it calls. A constructor's lines do not count as changes."""
+
 
 def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     """Yield the causes that point elsewhere, and then the number of failures with each aim."""
     counts: Counter[Aim] = Counter()
+    leads: Counter[Lead] = Counter()
     for name in names:
         for finding in measurement.results.findings(name, measurement.seeds):
             if finding.is_failure:
+                leads[lead(finding, measurement.subject.mutants[name])] += 1
                 counts[found := aim(finding.causes, measurement.subject.mutants[name])] += 1
                 if found == "elsewhere":
                     yield "\n    ".join([f"causes in {finding.test} point elsewhere: {name}", *finding.causes])
     yield f"{counts.total()} failures: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Aim))
+    yield "the output names: " + ", ".join(f"{leads[kind]} {kind}" for kind in get_args(Lead))
+
+
+def lead(finding: Finding, mutant: Mutant) -> Lead:
+    output = "\n".join(finding.output)
+    named = {int(line) for line in re.findall(rf"\b{re.escape(mutant.file.name)}:(\d+)", output)}
+    before, after = ast.unparse(ast.parse(mutant.change.unchanged)), mutant.change.source
+    edits = difflib.SequenceMatcher(None, before.splitlines(), after.splitlines(), autojunk=False).get_opcodes()
+    old = {n + 1 for kind, first, last, _, _ in edits if kind != "equal" for n in range(first, last)}
+    new = {n + 1 for kind, _, _, first, last in edits if kind != "equal" for n in range(first, last)}
+    if named & new:
+        return "changed line"
+    changed = _fields_changed(before, old, deep=True) | _fields_changed(after, new, deep=True)
+    constructors = (function for name, function in functions(ast.parse(after)) if name == "__init__")
+    named -= {n for function in constructors for n in range(function.lineno, function.end_lineno + 1)}
+    if changed & _fields_changed(after, named, deep=False):
+        return "same field"
+    return "same function" if mutant.change.function.partition(".")[0] in _functions_in(output, mutant) else "neither"
+
+
+def _fields_changed(source: str, lines: set[int], *, deep: bool) -> set[str]:
+    """Return the fields that some lines change; if `deep`, also their blocks and the methods that they call."""
+    tree = ast.parse(source)
+    methods = dict(functions(tree))
+    statements = [node for node in ast.walk(tree) if isinstance(node, ast.stmt) and node.lineno in lines]
+    statements = [statement for statement in statements if deep or not hasattr(statement, "body")]
+    found = set()
+    for statement in statements:  # which grows meanwhile
+        for node in ast.walk(statement):
+            called = node.func.attr if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) else ""
+            if called in CHANGING_METHODS or isinstance(getattr(node, "ctx", None), ast.Store | ast.Del):
+                found.update(re.findall(r"^self\.(\w+)", ast.unparse(node)))
+            elif deep and called in methods and methods[called] not in statements:
+                statements.append(methods[called])
+    return found
 
 
 def aim(causes: Sequence[str], mutant: Mutant) -> Aim:

@@ -25,9 +25,9 @@ from labrun.command_line.options import Amount
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
-from labrun.trials.evidence import causes_of
+from labrun.trials import evidence
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector
+from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
 from labrun.trials.world_trial import no_output
 
 from .changes import add_probes
@@ -52,10 +52,11 @@ class Finding:
     step: Step
     test: str = ""
     message: str = ""
-    causes: tuple[str, ...] = ()  # the likely causes that a student would see
+    causes: tuple[str, ...] = ()  # the likely causes that a student would see without a recording
     scenarios: int = 0  # of the hunt
     cpu: float = 0.0  # s until this finding
     is_failure: bool = False  # and not a warning
+    output: tuple[str, ...] = ()  # the failure, its facts and its likely causes, as with --sim
 
 
 @dataclass(frozen=True)
@@ -164,8 +165,8 @@ def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Fin
             if not explain:
                 return Finding(step, test, message_of(e), is_failure=True)
             if cause not in COSTLY:
-                trial.record_journal(LabTest(), e)
-            return Finding(step, test, message_of(e), _causes(trial, caught, e), is_failure=True)
+                trial.record_changes(LabTest(), e)
+            return _failure(step, trial, caught, e)
     warned = [
         *trial.rules.warnings,
         *(hint for hint in trial.rules.monitor.hints if not hint.startswith(copy.true_hints)),
@@ -194,26 +195,31 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: b
         if found := hunt.found or hunt.warned:
             outcome = found.outcome
             message = outcome.message or next(iter(outcome.warnings.values()))
-            causes = _causes_in_scenario(hunt.target, outcome) if explain else ()
-            finding = Finding("hunt", hunt.target.test, message, causes, is_failure=hunt.found is not None)
+            finding = Finding("hunt", hunt.target.test, message, is_failure=hunt.found is not None)
+            finding = _explained(finding, hunt.target, outcome) if explain else finding
             break
     yield replace(finding, scenarios=scenarios, cpu=sum(cpu.values()))
 
 
-def _causes_in_scenario(target: Target, outcome: Outcome) -> tuple[str, ...]:
-    """Run a scenario again with a journal, and return the likely causes if it fails."""
+def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
+    """Run a scenario again with a recording. If it fails, return a finding with facts and causes."""
     trial = target.trial(outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True)
+    trial.window = Window()
     try:
         with no_output():
             trial.run()
     except Exception as e:
-        return _causes(trial, [], e)
-    return ()
+        return _failure("hunt", trial, [], e)
+    return finding
 
 
-def _causes(trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> tuple[str, ...]:
+def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
     loop = [trial.findings.busy_loop.message] if trial.findings.busy_loop else []
-    return *loop, *causes_of(trial, caught, trial.rules.broken, error)
+    facts, causes = evidence.explain(trial, caught, trial.rules.broken, error)
+    trial.recording = None
+    guesses = evidence.explain(trial, caught, trial.rules.broken, error).causes
+    output = str(error), *facts, *loop, *causes
+    return Finding(step, trial.test, message_of(error), (*loop, *guesses), is_failure=True, output=output)
 
 
 def in_fork(items: Iterator[T]) -> list[T]:

@@ -1,0 +1,98 @@
+"""The facts behind a wrong message on applyCh: the thread and line of both puts, and the changes that led to them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labwatch import journal as j
+from labwatch.facts.fact import Fact
+from labwatch.facts.lost_state import Variables, last_save
+from labwatch.facts.state_index import StateIndex, is_constant
+from labwatch.state.recording import Change, Owner, Put
+from labwatch.state.values import Object, Value, value_text
+
+
+def wrong_order(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """The first entry that certainly did not follow the messages before it. A service may refuse a snapshot."""
+    allowed: dict[Owner, set[int]] = {}  # indices of the next entry
+    for before, put, index in _puts(state):
+        if put.is_snapshot:
+            allowed.get(put.owner, set()).add(index + 1)
+        elif index in allowed.get(put.owner, {index}):
+            allowed[put.owner] = {index + 1}
+        else:
+            yield from _both_puts(state, variables, before, put)
+            return
+
+
+def rejected_order(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """After lab 2's service has found a wrong result: the last entry that did not follow a snapshot or a start."""
+    evidence = state.trial.evidence
+    if state.failure and state.failure.background and evidence.failure == "wrong result" and not evidence.service:
+        entries = ((before, put, index) for before, put, index in _puts(state) if not put.is_snapshot)
+        gaps = [(before, put) for before, put, index in entries if index - 1 != (before.index if before else 0)]
+        for before, put in gaps[-1:]:
+            yield from _both_puts(state, variables, before, put)
+
+
+def _puts(state: StateIndex) -> Iterator[tuple[Put | None, Put, int]]:
+    """Yield each put before the failure, between its instance's previous put and its index."""
+    last: dict[Owner, Put] = {}
+    for put in state.recording.puts:
+        if put.origin.time <= state.end and type(put.index) is int:
+            yield last.get(put.owner), put, put.index
+            last[put.owner] = put
+
+
+def _both_puts(state: StateIndex, variables: Variables, before: Put | None, put: Put) -> Iterator[Fact]:
+    owner, time = put.owner, put.origin.time
+    yield from map(_describe, filter(None, (put, before)))
+    yield from state.facts(state.between(owner, [variables["applied"]], 0.0, time)[:-3:-1])
+    if before is None and (crash := state.trial.servers[owner.server].crashes.get(owner.incarnation - 1)):
+        yield from last_save(state, owner._replace(incarnation=owner.incarnation - 1), crash)
+    changes = state.last_changes(owner, [variables["base"], variables["commit"]], time)
+    yield from state.facts(change for change in changes if not is_constant(change))
+
+
+def different_commands(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """For two servers that applied different commands at one index: how each got its entry, and how it committed it."""
+    conflicts = (
+        (max(one, other, key=lambda e: e.number), min(one, other, key=lambda e: e.number))
+        for by_server in state.trial.put.values()
+        for one in list(by_server.values())[:1]
+        for other in by_server.values()
+        if repr(one.command) != repr(other.command) and other.time <= state.end
+    )
+    events = min(conflicts, key=lambda pair: pair[0].number, default=())
+    yield from (fact for event in events for fact in put_of(state, event))
+    for event in events:
+        owner = state.raft_of(event)
+        log = state.between(owner, [variables["log"]], 0.0, event.time)
+        yield from state.facts([change for change in log if _contains(change.new, event.command)][-1:] + log[-1:])
+        commits = state.between(owner, [variables["commit"]], 0.0, event.time)
+        yield from state.facts([change for change in commits if _passes(change, event.index)][-1:])
+
+
+def _contains(value: Value, command: object) -> bool:
+    match value:
+        case Object(_, parts) | (dict() as parts):
+            return any(_contains(part, command) for part in parts.values())
+        case tuple():
+            return any(_contains(part, command) for part in value)
+    return type(value) is type(command) and value == command
+
+
+def _passes(change: Change, index: int) -> bool:
+    return type(change.new) is int and change.new >= index and not (type(change.old) is int and change.old >= index)
+
+
+def put_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> Iterator[Fact]:
+    """The put of the message that an event reports."""
+    wanted = state.raft_of(event), event.index, isinstance(event, j.AppliedSnapshot)
+    puts = [put for put in state.recording.puts if (put.owner, put.index, put.is_snapshot) == wanted]
+    return map(_describe, [put for put in puts if put.origin.event <= event.number][-1:])
+
+
+def _describe(put: Put) -> Fact:
+    what = "a snapshot up to index" if put.is_snapshot else "entry"
+    return Fact.at(put.origin, put.owner, f"thread {put.origin.thread!r} put {what} {value_text(put.index)} on applyCh")

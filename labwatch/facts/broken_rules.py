@@ -1,0 +1,101 @@
+"""The changes behind a broken rule of the paper (labwatch.raft_rules), which has two events that contradict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+
+from labwatch import journal as j
+from labwatch.facts.applying import put_of
+from labwatch.facts.code import Variable
+from labwatch.facts.fact import Fact
+from labwatch.facts.lost_state import Variables, last_save
+from labwatch.facts.paper_variables import Name
+from labwatch.facts.state_index import StateIndex, describe_request, is_constant, variable_of
+from labwatch.raft_rules import Broken
+from labwatch.state.recording import Change, Owner
+from labwatch.views.trial_index import Call
+
+SUBJECTS: dict[str, tuple[Name, ...]] = {
+    "two votes": ("vote",),
+    "vote not saved": ("vote",),
+    "vote for an older log": ("log", "vote"),
+    "two leaders": ("role", "term"),
+    "leader without a majority": ("role",),
+    "leads an old term": ("term", "role"),
+    "older term": ("term",),
+    "commits too early": ("commit", "match"),
+    "applies too early": ("commit", "applied"),
+    "installs an old snapshot": ("applied", "commit", "base"),
+    "log older than its snapshot": ("log", "base"),
+    "entry not saved": ("log",),
+    "overwrites its log": ("log", "role"),
+    "two commands": ("log",),
+    "leader lacks a committed entry": ("role", "log", "commit"),
+}
+"""The variables of a rule, by the beginning of its name. Other rules are about the fields that their events wrote."""
+
+
+def changes_behind_rule(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    if not state.trial.evidence.broken:
+        return
+    broken = state.trial.evidence.broken[0]
+    first, second = (_Action(state, number) for number in broken.events)
+    if first.owner is None or second.owner is None:
+        return
+    subjects = _subjects(broken, variables) or [*first.wrote(), *second.wrote()]
+    subjects = subjects or [variables[name] for name in ("term", "role", "commit")]
+
+    last = state.last_changes(second.owner, subjects, second.time)
+    yield from state.facts(last)
+    yield from second.reasons(last[:1])
+    if broken.rule.endswith("not saved"):
+        yield from last_save(state, second.owner, second.time)
+    yield from state.facts(state.last_changes(first.owner, subjects[:1], first.time))
+    between = [
+        change
+        for owner, changes in list(state.changes.items())
+        if owner[:2] == second.owner[:2]
+        for change in state.between(owner, subjects[:1], first.time, second.time)
+    ]
+    yield from state.facts(between[:1] + between[:-4:-1])
+    yield from first.reasons([])
+    yield from state.facts(c for c in state.last_changes(first.owner, subjects[1:], first.time) if not is_constant(c))
+
+
+def _subjects(broken: Broken, variables: Variables) -> list[Variable]:
+    names = next((names for rule, names in SUBJECTS.items() if broken.rule.startswith(rule)), ())
+    return [variables[name] for name in names if variables[name]]
+
+
+class _Action:
+    """What a server did in an event. The arrival of a reply stands for the handler that has made the reply."""
+
+    def __init__(self, state: StateIndex, number: int) -> None:
+        self._state = state
+        self._event = event = state.events.get(number)
+        self._call: Call | None = None
+        self.owner: Owner | None = state.raft_of(event) if isinstance(event, j.OfServer) else None
+        self.time = event.time if event else 0.0
+        if isinstance(event, j.Began | j.Ended | j.Delivered):
+            self._call = call = state.trial.calls.get(event.call)
+            if call and call.began:
+                self.owner, self.time = state.raft_of(call.began), call.handled or event.time
+
+    def wrote(self) -> list[Variable]:
+        """The fields that the handler has changed, without times."""
+        changes = (c for step in self._state.steps if self._call and step.handling is self._call for c in step.changes)
+        return list(dict.fromkeys(variable_of(change) for change in changes if type(change.new) is not float))
+
+    def reasons(self, changes: list[Change]) -> Iterator[Fact]:
+        """The put of a message, or the last decision before the first of these changes."""
+        if isinstance(self._event, j.Applied | j.AppliedSnapshot):
+            yield from put_of(self._state, self._event)
+        for change in changes:
+            position, decisions = self._state.position[change], self._state.decisions[change.owner]
+            mine = [d for d in decisions if d.ident == change.origin.ident and d.changes <= position]
+            guards = {at[:2] for line in change.origin.stack for at, _ in self._state.code.guards(line)}
+            for decision in [d for d in mine[-20:] if d.line[:2] in guards and change.time - d.time < 0.01][-1:]:
+                is_handling = self._call is not None and decision in self._state.decisions_in_handler(self._call)
+                before = f"handled {describe_request(self._call)}: " if self._call and is_handling else ""
+                yield from islice(self._state.with_inputs(decision, before), 2)

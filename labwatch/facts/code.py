@@ -1,0 +1,193 @@
+"""What a solution's source says about a recorded line: the fields that it uses, and the conditions before it."""
+
+from __future__ import annotations
+
+import ast
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from labwatch.message_fields import plainly
+from labwatch.source.lines import Line, Source
+from labwatch.state.instrument import CHANGING_METHODS
+
+Variable = tuple[str, ...]
+"""The attributes on the way to a value, without indices and keys: ("peers", "next") for `self.peers[i].next`."""
+
+Guard = tuple[Line, bool]
+"""An `if` or a `while`, and the outcome that its condition must have."""
+
+MAX_CONDITION = 90  # characters
+MAX_HELPERS = 2  # calls in a row that are followed to find the fields of an expression
+
+
+class Code:
+    """The statements of some sources."""
+
+    def __init__(self, *sources: Source) -> None:
+        self._lines = {node: line for source in sources for node, line in source.nodes}
+        self._parents = {child: node for node in self._lines for child in ast.iter_child_nodes(node)}
+        self._statements: dict[tuple[str, int], ast.stmt] = {}  # by file and line; the innermost one
+        self._functions: dict[str, list[ast.FunctionDef]] = defaultdict(list)
+        for node, line in self._lines.items():
+            if isinstance(node, ast.stmt):
+                last = max(getattr(part, "end_lineno", 0) for part in _head(node)) if _head(node) else node.lineno
+                for number in range(node.lineno, last + 1):
+                    self._statements.setdefault((line.file, number), node)
+            if isinstance(node, ast.FunctionDef):
+                self._functions[node.name].append(node)
+
+    def condition(self, line: Line) -> str:
+        """The condition of the `if` or `while` on a line, without `self.`; "" if the line is unknown."""
+        test = getattr(self._statements.get(line[:2]), "test", None)
+        text = ast.unparse(test).replace("self.", "") if test else ""
+        return text if len(text) <= MAX_CONDITION else f"{text[:MAX_CONDITION].rpartition(' ')[0]} ..."
+
+    def parts_of_condition(self, line: Line) -> dict[str, Line]:
+        """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
+        test = getattr(self._statements.get(line[:2]), "test", None)
+        found = {}
+        for node in ast.walk(test) if test else ():
+            name, values = "", list[ast.expr]()
+            if isinstance(node, ast.Name):
+                name, values = node.id, list(self._assigned_values(node))
+            elif variable := self._variable(node):
+                name, values = variable[-1], [v for f in self._functions.get(variable[-1], ()) for v in _results(f)]
+            for value in values:
+                if isinstance(value, ast.Compare | ast.BoolOp):
+                    found[name] = self._lines[value]
+        return found
+
+    def variables_read(self, line: Line) -> list[Variable]:
+        """The fields that a line reads: first itself, then through its helpers and local variables."""
+        statement = self._statements.get(line[:2])
+        if statement is None:
+            return []
+        found: dict[Variable, None] = {}
+        queue, seen = [(part, 0) for part in _head(statement)], set()
+        for part, depth in queue:  # which grows meanwhile
+            for node in ast.walk(part):
+                if node in seen:
+                    continue
+                seen.add(node)
+                if variable := self._variable(node):
+                    found[variable] = None
+                    helpers = self._functions.get(variable[-1], ()) if depth < MAX_HELPERS else ()
+                    queue += [(value, depth + 1) for helper in helpers for value in _results(helper)]
+                elif isinstance(node, ast.Name):
+                    queue += [(value, depth) for value in self._assigned_values(node)]
+        return list(found)
+
+    def names_read(self, line: Line) -> list[str]:
+        """The local variables that a line reads."""
+        statement = self._statements.get(line[:2])
+        nodes = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
+        return list(dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)))
+
+    def writers(self, variable: Variable) -> list[Line]:
+        """The lines that may change a field."""
+        found = []
+        for node, line in self._lines.items():
+            is_stored = isinstance(getattr(node, "ctx", None), ast.Store | ast.Del)
+            if is_stored or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
+                _, attributes = _chain(node)
+                if variable[-1] in (attributes[-1:] if is_stored else attributes[-2:-1]):
+                    found.append(line)
+        return found
+
+    def returned(self, function: str) -> list[Variable]:
+        """The fields that a function's results are computed from."""
+        results = (value for found in self._functions.get(function, ()) for value in _results(found))
+        return [variable for value in results for variable in self.variables_read(self._lines[value])]
+
+    def assigned_from(self, attribute: str) -> list[Variable]:
+        """The fields that get a value computed from an attribute, as from `min(args.LeaderCommit, n)`."""
+        return [
+            self._variable(node.targets[0])
+            for node in self._lines
+            if isinstance(node, ast.Assign)
+            and any(plainly(getattr(part, "attr", "")) == plainly(attribute) for part in ast.walk(node.value))
+        ]
+
+    def uses(self, name: str) -> list[Line]:
+        """The lines that call a function or method, or pass it on."""
+        names = ((node, line) for node, line in self._lines.items() if isinstance(node, ast.Attribute | ast.Name))
+        return [line for node, line in names if name == (node.attr if isinstance(node, ast.Attribute) else node.id)]
+
+    def guards(self, line: Line) -> list[Guard]:
+        """The conditions that decide whether a function gets to a line, in the order in which it meets them."""
+        found: list[Guard] = []
+        node: ast.AST | None = self._statements.get(line[:2])
+        while node is not None and not isinstance(node, ast.FunctionDef):
+            parent = self._parents.get(node)
+            before: list[Guard] = []
+            for block in _blocks(parent):
+                if isinstance(node, ast.stmt) and node in block:
+                    if isinstance(parent, ast.If | ast.While):
+                        before.append((self._lines[parent], block is parent.body))
+                    before += [guard for earlier in block[: block.index(node)] for guard in self._exits(earlier)]
+            found, node = before + found, parent
+        return found
+
+    def leaves(self, line: Line) -> bool:
+        """Whether a line is an `if` whose block ends with `return`."""
+        statement = self._statements.get(line[:2])
+        return isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return)
+
+    def _exits(self, statement: ast.stmt) -> Iterator[Guard]:
+        """The conditions in a statement that must be false, because they leave the block."""
+        if isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return | ast.Continue | ast.Break):
+            yield self._lines[statement], False
+        inner = statement.body if isinstance(statement, ast.With) else []
+        for part in statement.orelse if isinstance(statement, ast.If) else inner:
+            yield from self._exits(part)
+
+    def _enclosing(self, node: ast.AST) -> list[ast.FunctionDef]:
+        """The functions around a node, innermost first."""
+        parent = self._parents.get(node)
+        if parent is None:
+            return []
+        return [parent, *self._enclosing(parent)] if isinstance(parent, ast.FunctionDef) else self._enclosing(parent)
+
+    def _variable(self, node: ast.AST) -> Variable:
+        """Return the attributes of a whole expression like `self.log[i].Term`, or () for any other node."""
+        parent = self._parents.get(node)
+        if isinstance(parent, ast.Attribute | ast.Subscript) and parent.value is node:
+            return ()
+        root, attributes = _chain(node)
+        functions = self._enclosing(node) if attributes else []
+        return attributes if functions and [root] == [a.arg for a in functions[-1].args.args[:1]] else ()
+
+    def _assigned_values(self, name: ast.Name) -> Iterator[ast.expr]:
+        """The expressions that earlier lines of its function assign to a local variable."""
+        for function in self._enclosing(name)[-1:]:
+            for node in ast.walk(function):
+                if isinstance(node, ast.Assign | ast.For) and node.lineno < name.lineno:
+                    targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+                    stored = (part for target in targets for part in ast.walk(target) if isinstance(part, ast.Name))
+                    if any(part.id == name.id and isinstance(part.ctx, ast.Store) for part in stored):
+                        yield node.value if isinstance(node, ast.Assign) else node.iter
+
+
+def _head(statement: ast.stmt) -> list[ast.AST]:
+    """The expressions of a statement, without those in its blocks."""
+    parts = ast.iter_child_nodes(statement)
+    heads = (part.context_expr if isinstance(part, ast.withitem) else part for part in parts)
+    return [part for part in heads if isinstance(part, ast.expr)]
+
+
+def _blocks(node: ast.AST | None) -> Iterable[list[ast.stmt]]:
+    blocks = (getattr(node, name, None) for name in ("body", "orelse", "finalbody"))
+    return (block for block in blocks if isinstance(block, list))
+
+
+def _results(function: ast.FunctionDef) -> list[ast.expr]:
+    return [node.value for node in ast.walk(function) if isinstance(node, ast.Return) and node.value]
+
+
+def _chain(node: ast.AST) -> tuple[str, Variable]:
+    """Split `self.log[i].Term` into "self" and ("log", "Term")."""
+    attributes: Variable = ()
+    while isinstance(node, ast.Attribute | ast.Subscript):
+        attributes = (node.attr, *attributes) if isinstance(node, ast.Attribute) else attributes
+        node = node.value
+    return node.id if isinstance(node, ast.Name) else "", attributes

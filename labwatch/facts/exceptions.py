@@ -1,0 +1,70 @@
+"""The state at an exception: the server's fields, the request, and the last changes of what the failing line uses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from labwatch.facts.code import Variable
+from labwatch.facts.fact import Fact
+from labwatch.facts.state_index import StateIndex, is_constant, is_first_value, is_opaque
+from labwatch.state.recording import Raise
+from labwatch.state.values import Object, Value, value_text
+
+MAX_LINES = 3  # the failing line and its callers, whose fields count as used
+MAX_FIELDS_TEXT = 300  # characters
+
+
+def state_at_exception(state: StateIndex) -> Iterator[Fact]:
+    raised = state.recording.raised
+    if raised is None:
+        return
+    owner, origin, variables = raised.owner, raised.origin, raised.variables[0]
+    used, by_callers = state.code.variables_read(origin.stack[0]), []
+    for line in origin.stack[1:MAX_LINES]:
+        by_callers += state.code.variables_read(line)
+    names = [name for name in state.code.names_read(origin.stack[0]) if name in variables and name != "self"]
+    local = _describe([(name, variables[name]) for name in names])
+    yield Fact.at(origin, owner, f"raised the exception{', with ' if local else ''}{local}")
+    if fields := _describe_fields(state, raised, [*used, *by_callers]):
+        yield Fact(origin.time, owner, f"had {fields}")
+    if request := _request(raised):
+        yield Fact(origin.time, owner, f"had the request {request}")
+    if owner is not None:
+        own, others = (state.changes_before(owner, of, raised.changes) for of in (used, by_callers))
+        changes = [*own, *sorted(others, key=lambda change: -change.time)]
+        data = (change for change in changes if not is_opaque(change.new) and change.field != "me")
+        yield from state.facts(sorted(data, key=is_constant))
+
+
+def _describe_fields(state: StateIndex, raised: Raise, used: Sequence[Variable]) -> str:
+    """Describe the server's fields: first those that are used, then those that have changed, then the others."""
+    if raised.owner is not None:
+        fields = state.fields(raised.owner, raised.changes)
+    else:  # Make has not returned yet
+        this = raised.variables[0].get("self")
+        fields = this.fields if isinstance(this, Object) else {}
+    changed = {change.field for change in state.recording.changes if not is_first_value(change)}
+    first = {variable[0] for variable in used}
+    return _describe(sorted(fields.items(), key=lambda field: (field[0] not in first, field[0] not in changed)))
+
+
+def _describe(variables: Sequence[tuple[str, Value]]) -> str:
+    parts: list[str] = []
+    for name, value in variables:
+        if not is_opaque(value):
+            parts.append(f"{name} = {value_text(value, 40)}")
+            if len(", ".join(parts)) > MAX_FIELDS_TEXT:
+                return ", ".join([*parts[:-1], "..."])
+    return ", ".join(parts)
+
+
+def _request(raised: Raise) -> str:
+    """Describe the request that the thread handles or has sent: its class ends in Args, or it has a reply beside it."""
+    for variables in reversed(raised.variables):
+        objects = [value for value in variables.values() if isinstance(value, Object)]
+        has_reply = any("reply" in value.cls.lower() or "response" in value.cls.lower() for value in objects[1:])
+        for value in objects:
+            if has_reply or value.cls.endswith(("Args", "Request")):
+                fields = (f"{name}={value_text(part, 24)}" for name, part in value.fields.items())
+                return f"{value.cls}({', '.join(fields)})"
+    return ""

@@ -1,0 +1,66 @@
+"""A fact, and the lines in which the chosen facts are shown."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from labwatch.source.lines import Line
+from labwatch.state.recording import Change, Origin, Owner
+from labwatch.state.values import ABSENT, path_text, value_text
+
+MAX_FACTS = 6
+
+
+@dataclass(frozen=True)
+class Fact:
+    """Something that an owner did. `stack` has the solution's lines, innermost first."""
+
+    time: float
+    owner: Owner | None
+    text: str
+    stack: Sequence[Line] = ()
+    position: float = math.inf  # among the recorded changes, which orders facts of the same time
+
+    @classmethod
+    def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
+        return cls(origin.time, owner, text, origin.stack)
+
+    def __str__(self) -> str:
+        return "  ".join(filter(None, (f"{self.time:.3f} s", str(self.owner or ""), self.text, _place(self.stack))))
+
+
+def describe_change(change: Change) -> str:
+    if change.old is ABSENT and len(change.path) == 1:
+        when = "at the restart" if change.owner.incarnation > 1 else "at the start"
+        return f"{path_text(change.path)} = {value_text(change.new)}{f' {when}' if change.origin.stack else ''}"
+    return str(change)
+
+
+def _place(stack: Sequence[Line]) -> str:
+    """Name the line and its caller, because a correct helper may have been called by mistake."""
+    lines = [line for line in stack if not line.function.startswith("<")] or stack  # such as <listcomp>
+    callers = [line for line in lines[1:2] if lines[0].function != "__init__"]
+    return " ".join(
+        f"{word} {line.function} ({line})" for word, line in zip(("in", "from"), (*lines[:1], *callers), strict=False)
+    )
+
+
+def as_lines(facts: Iterable[Fact]) -> list[str]:
+    """Return the first MAX_FACTS facts in the order of time. Changes by one execution of a line count as one fact."""
+    chosen: dict[object, Fact] = {}
+    seen: list[tuple[float, Sequence[Line]]] = []
+    for fact in dict.fromkeys(facts):
+        key = (fact.time, fact.owner, tuple(fact.stack)) if fact.stack else fact
+        if fact.position != math.inf and (fact.position, fact.stack) in seen:
+            continue  # the same change or decision, in other words
+        seen.append((fact.position, fact.stack))
+        if key in chosen:
+            first, second = sorted((chosen[key], fact), key=lambda each: each.position)
+            chosen[key] = replace(first, text=f"{first.text}; {second.text}")
+        elif len(chosen) == MAX_FACTS:
+            break
+        else:
+            chosen[key] = fact
+    return [str(fact) for fact in sorted(chosen.values(), key=lambda fact: (fact.time, fact.position))]

@@ -1,0 +1,110 @@
+"""Facts that matter whatever the failure is: state that two fields share, and state that a server has lost."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from labwatch import journal as j
+from labwatch.facts.code import Variable
+from labwatch.facts.fact import Fact
+from labwatch.facts.paper_variables import Name
+from labwatch.facts.state_index import StateIndex, Step, concerns, is_first_value
+from labwatch.state.recording import Alias, Change, Owner
+from labwatch.state.values import Path, path_text
+
+Variables = Mapping[Name, Variable]
+
+SAVING_TIME = 0.05  # s after a change in which a crash may rightly lose it, because nothing depends on it yet
+
+
+def shared_objects(state: StateIndex) -> Iterator[Fact]:
+    """The first list, dict or set that two fields or two servers had in common, and that was changed meanwhile."""
+    for alias in state.recording.aliases:
+        (one, path), (other, other_path) = alias.first, alias.second
+        if all(isinstance(step, str) for step in (*path, *other_path)) and _was_changed(state, alias):
+            text = f"{path_text(path)} and {path_text(other_path)} are one object"
+            if one != other:
+                text = f"{path_text(other_path)} is the same object as {path_text(path)} of {one}"
+                text += "" if alias.origin.stack else ", because it is an attribute of the class"
+            yield Fact.at(alias.origin, other, text)
+            return
+
+
+def _was_changed(state: StateIndex, alias: Alias) -> bool:
+    """Whether one execution of a line has changed something at both places."""
+    one, other = (
+        {c.origin for c in state.changes[owner] if c.path[: len(path)] == path and not _replaces(c, path)}
+        for owner, path in (alias.first, alias.second)
+    )
+    return any(alias.origin.time <= origin.time <= state.end for origin in (one & other) - {alias.origin})
+
+
+def _replaces(change: Change, path: Path) -> bool:
+    return change.path == path and change.start is None
+
+
+def removed_entries(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """The first change in which a follower lost entries that it had accepted from the leader of its term."""
+    log = variables["log"]
+    accepted: dict[Owner, Step] = {}  # the step that has added the last entries
+    for step in state.steps:
+        changes, call, known = step.of(log), step.handling, accepted.get(step.owner)
+        if step.of(variables["term"]):
+            known = None
+            accepted.pop(step.owner, None)
+        if not changes or changes[0].time > state.end:
+            continue
+        if known and known.handling and (covered := _covered_index(state, step)) < known.handling.last:
+            positions = state.position[changes[0]], state.position[changes[-1]] + 1
+            is_at_end = any(c.start is not None and c.old and c.start + len(c.new) == c.length for c in changes)
+            before, after = (state.value(step.owner, log, p) for p in positions) if is_at_end else ((), ())
+            if isinstance(before, tuple) and isinstance(after, tuple) and before[-1:] != after[-1:]:
+                last, leader = known.handling.last, known.handling.sent.server
+                [*_, added], [removed, *_] = state.facts(known.of(log)), state.facts(c for c in changes if c.old)
+                yield replace(removed, text=f"{removed.text}, for a message that ends at index {covered}")
+                yield replace(added, text=f"{added.text}, for server {leader}'s entries up to index {last}")
+                return
+        if call and call.kind == "append" and call.answer.success and call.entries:
+            accepted[step.owner] = step
+
+
+def _covered_index(state: StateIndex, step: Step) -> float:
+    """The last index of the request or the snapshot that a step deals with; infinite if it is unknown."""
+    if call := step.handling:
+        index = call.message.lastincludedindex if call.kind == "install" else call.message.last
+        return index if index is not None and not state.trial.counts_from_snapshots else float("inf")
+    server, time = state.trial.servers[step.owner.server], step.changes[-1].time
+    if step.is_in("Snapshot"):
+        return next((e.index for e in reversed(server.made_snapshots) if e.time <= time), float("inf"))
+    if step.is_in("CondInstallSnapshot"):
+        return max((e.index for e in server.applied_snapshots if e.time <= time), default=float("inf"))
+    return float("inf")
+
+
+def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """The first restart after which a persistent variable differed: its last change, the last save, and its value."""
+    for owner, changes in list(state.changes.items()):
+        old = owner._replace(incarnation=owner.incarnation - 1)
+        crash = state.trial.servers[owner.server].crashes.get(old.incarnation) if owner.part == "raft" else None
+        if crash is None or not state.changes.get(old) or changes[0].time > state.end:
+            continue
+        for variable in (variables["term"], variables["log"], variables["vote"], variables["base"]):
+            first = next((c for c in changes if is_first_value(c) and concerns(c, variable)), None)
+            last = next(iter(state.last_changes(old, [variable], crash)), None)
+            if first is None or last is None or last.time > crash - SAVING_TIME:
+                continue
+            if state.value(old, variable, state.position[last] + 1) != state.value(
+                owner, variable, state.position[first] + 1
+            ):
+                yield from state.facts([last, first])
+                yield from last_save(state, old, crash)
+                return
+
+
+def last_save(state: StateIndex, owner: Owner, until: float) -> Iterator[Fact]:
+    saves: list[j.Saved] = state.trial.servers[owner.server].saves
+    saved = next((e for e in reversed(saves) if e.incarnation == owner.incarnation and e.time <= until), None)
+    origin = state.recording.origins.get(saved.number) if saved else None
+    if origin is not None:
+        yield Fact.at(origin, owner, f"saved for the last time before {until:.3f} s")

@@ -1,0 +1,258 @@
+"""An index of a recording: each owner's changes and decisions, and the RPCs in which they happened."""
+
+from __future__ import annotations
+
+import functools
+import math
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from labwatch import journal as j
+from labwatch.facts.code import Code, Variable
+from labwatch.facts.fact import Fact, describe_change
+from labwatch.source.lines import Line
+from labwatch.state.recording import Change, Decision, Owner, Recording, fields_after
+from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
+from labwatch.views.trial_index import Call, TrialIndex
+
+MAX_STEP = 0.005  # s between two changes of a Step
+MAX_VALUES = 3  # fields that are shown with a decision
+MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
+SHOWN_FIELDS = ("Term", "PrevLogIndex", "PrevLogTerm", "LastLogIndex", "LastLogTerm", "LastIncludedIndex")
+
+Decisions = Mapping[tuple[str, int], list[Decision]]  # by file and line
+
+
+@dataclass(eq=False)
+class Step:
+    """Changes that one thread has made in one owner at once, usually while it held the lock."""
+
+    owner: Owner
+    handling: Call | None  # the request, if the thread is in its handler
+    answered: Call | None  # the thread's last Call, if that has returned a reply
+    changes: list[Change] = field(default_factory=list)
+
+    def of(self, *variables: Variable) -> list[Change]:
+        return [change for change in self.changes if concerns(change, *variables)]
+
+    def is_in(self, function: str) -> bool:
+        return any(line.function == function for line in self.changes[0].origin.stack)
+
+
+def variable_of(change: Change) -> Variable:
+    return tuple(step for step in change.path if isinstance(step, str))
+
+
+def concerns(change: Change, *variables: Variable) -> bool:
+    """Whether a change is in one of these variables, or replaces an object that contains one. () matches nothing."""
+    for variable in variables:
+        if variable and change.path[0] == variable[0]:
+            own = variable_of(change)
+            if own[: len(variable)] == variable[: len(own)]:
+                return True
+    return False
+
+
+class StateIndex:
+    """A recording and the journal of the same run. A position is an index into the recording's changes."""
+
+    def __init__(self, recording: Recording, trial: TrialIndex) -> None:
+        self.recording = recording
+        self.trial = trial
+        self.events = {event.number: event for event in trial.evidence.journal.events}
+        self.failure = next((event for event in self.events.values() if isinstance(event, j.Failed)), None)
+        self.end = self.failure.time if self.failure else trial.end  # s
+        self.position = {change: n for n, change in enumerate(recording.changes)}
+        self.changes: dict[Owner, list[Change]] = defaultdict(list)
+        for change in recording.changes:
+            self.changes[change.owner].append(change)
+        self.decisions: dict[Owner, list[Decision]] = defaultdict(list)
+        for decision in recording.decisions:
+            self.decisions[decision.owner].append(decision)
+
+        self._handler_ends: dict[int, int] = {}  # by Call: the number of the event
+        self._rpc_events: dict[int, list[j.OfCall]] = defaultdict(list)  # by thread
+        for number, origin in recording.origins.items():
+            if isinstance(event := self.events.get(number), j.OfCall):
+                self._rpc_events[origin.ident].append(event)
+                if isinstance(event, j.Ended):
+                    self._handler_ends[event.call] = number
+
+    @functools.cached_property
+    def code(self) -> Code:
+        evidence = self.trial.evidence
+        return Code(evidence.source, *([evidence.service.source] if evidence.service else []))
+
+    @functools.cached_property
+    def steps(self) -> list[Step]:
+        """The steps of all Rafts, in order, without their first values."""
+        steps: list[Step] = []
+        last: dict[Owner, Step] = {}
+        for change in self.recording.changes:
+            if change.owner.part != "raft" or is_first_value(change):
+                continue
+            step, calls = last.get(change.owner), self._calls_of(change)
+            if step is None or (step.handling, step.answered) != calls or not _is_right_after(step.changes[-1], change):
+                steps.append(step := Step(change.owner, *calls))
+                last[change.owner] = step
+            step.changes.append(change)
+        return steps
+
+    def _calls_of(self, change: Change) -> tuple[Call | None, Call | None]:
+        """Return a Step's `handling` and `answered`."""
+        events = self._rpc_events[change.origin.ident]
+        before = bisect_right(events, change.origin.event, key=lambda event: event.number)
+        event = events[before - 1] if before else None
+        call = self.trial.calls.get(event.call) if event else None
+        return call if isinstance(event, j.Began) else None, call if isinstance(event, j.Delivered) else None
+
+    # --- changes and values ---
+
+    def between(self, owner: Owner, variables: Sequence[Variable], since: float, until: float) -> list[Change]:
+        """An owner's changes in some variables, between two times."""
+        return [c for c in self.changes[owner] if since <= c.time <= until and concerns(c, *variables)]
+
+    def last_changes(self, owner: Owner, variables: Iterable[Variable], until: float = math.inf) -> list[Change]:
+        """The last change of each variable up to a time, or its first value."""
+        return self.changes_before(owner, variables, self.position_at(min(until, self.end)))
+
+    def changes_before(self, owner: Owner, variables: Iterable[Variable], position: int) -> list[Change]:
+        """The last change of each variable before a position."""
+        earlier = self._until(owner, position)[::-1]
+        found = (next((c for c in earlier if concerns(c, variable)), None) for variable in variables if variable)
+        return list(dict.fromkeys(filter(None, found)))
+
+    def position_at(self, time: float) -> int:
+        return bisect_right(self.recording.changes, time, key=lambda change: change.time)
+
+    def fields(self, owner: Owner, position: int) -> dict[str, Value]:
+        return fields_after(self._until(owner, position))
+
+    def value(self, owner: Owner, variable: Variable, position: int) -> Value:
+        """A variable before the change at a position. The way stops at a list or dict."""
+        value: Value = Object("", fields_after(c for c in self._until(owner, position) if c.path[:1] == variable[:1]))
+        for name in variable:
+            if isinstance(value, Object):
+                value = value.fields.get(name, ABSENT)
+        return value if variable else ABSENT
+
+    def describe_values(self, owner: Owner, variables: Iterable[Variable], position: int) -> list[str]:
+        """Describe the variables that hold data, each as `name = value`. Those that have changed come first."""
+        found = {}
+        for change in sorted(self.changes_before(owner, variables, position), key=is_constant):
+            name = variable_of(change)[: _attributes_in_a_row(change)]
+            value = self.value(owner, name, position)
+            if not is_opaque(value):
+                found[name] = f"{'.'.join(name)} = {value_text(value, 40)}"
+        return list(found.values())
+
+    def _until(self, owner: Owner, position: int) -> list[Change]:
+        changes = self.changes[owner]
+        return changes[: bisect_right(changes, position - 1, key=self.position.__getitem__)]
+
+    def raft_of(self, event: j.OfServer) -> Owner:
+        return Owner("raft", event.server, event.incarnation)
+
+    # --- facts ---
+
+    def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
+        for change in changes:
+            yield Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
+
+    def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
+        """Describe a decision with the fields that its condition reads."""
+        variables = self.code.variables_read(decision.line)
+        values = self.describe_values(decision.owner, variables, decision.changes)[:MAX_VALUES]
+        condition = self.code.condition(decision.line)
+        text = (
+            f"{before}{f'`{condition}`' if condition else 'the condition'} was {str(decision.outcome).lower()}{after}"
+        )
+        text += f", with {', '.join(values)}" if values else ""
+        text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
+        return Fact(decision.time, decision.owner, text, (decision.line,), decision.changes - 0.5)
+
+    def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
+        """A decision, and then the last changes of the fields that its condition reads, the newest first."""
+        yield self.decided(decision, before, after)
+        changes = self.changes_before(decision.owner, self.code.variables_read(decision.line), decision.changes)
+        yield from self.facts(sorted((c for c in changes if not is_constant(c)), key=lambda change: -change.time))
+
+    # --- decisions ---
+
+    def decisions_in_handler(self, call: Call) -> list[Decision]:
+        origin = self.recording.origins.get(call.began.number) if call.began else None
+        if call.began is None or origin is None:
+            return []
+        first, last = call.began.number, self._handler_ends.get(call.sent.call, math.inf)
+        decisions = self.decisions[self.raft_of(call.began)]
+        return [d for d in decisions if d.ident == origin.ident and first <= d.event < last]
+
+    def stalled(self, owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf) -> Iterator[Fact]:
+        """The condition that has kept an owner from some lines between two times, and the changes behind it."""
+        recent: dict[tuple[str, int], list[Decision]] = defaultdict(list)
+        for decision in self.decisions[owner]:
+            if since <= decision.time <= min(until, self.end):
+                recent[decision.line[:2]].append(decision)
+        if decisions := self._obstacle(lines, recent, MAX_CALLERS):
+            first, last = decisions[0], decisions[-1]
+            each_time = f" each time since {first.time:.3f} s" if first.time < last.time - 0.001 else ""
+            yield from self.with_inputs(last, after=each_time)
+
+    def _obstacle(self, lines: Iterable[Line], recent: Decisions, depth: int) -> list[Decision]:
+        """The decisions of the last condition that never let a thread get to one of the lines, or to its function."""
+        found, unreached = [], set()
+        for line in lines:
+            met = [(recent[at[:2]], needed) for at, needed in self.code.guards(line) if at[:2] in recent]
+            found += [decisions for decisions, needed in met if all(d.outcome != needed for d in decisions)][:1]
+            if not met and line.function != "__init__":
+                unreached.add(line.function)
+        callers = [line for function in sorted(unreached) for line in self.code.uses(function)]
+        if not found and callers and depth:
+            return self._obstacle(callers, recent, depth - 1)
+        return max(found, key=lambda decisions: decisions[-1].time, default=[])
+
+    def unchanged(self, owner: Owner, variable: Variable, since: float, until: float = math.inf) -> Iterator[Fact]:
+        """Why a variable has not changed between two times: a line assigned the old value, or no such line ran."""
+        writers = self.code.writers(variable) if variable else []
+        writes = (self.recording.idle_writes.get((owner, line.file, line.number)) for line in writers)
+        time, line = max(filter(None, writes), default=(-1.0, None))
+        if line is not None and since <= time <= until:
+            values = self.describe_values(owner, [variable], self.position_at(time))
+            yield Fact(time, owner, f"kept {values[0] if values else '.'.join(variable)} as it was", (line,))
+        else:
+            yield from self.stalled(owner, writers, since, until)
+
+
+def describe_request(call: Call) -> str:
+    """Name a request with its terms and indices, as in "RequestVote(Term=3, LastLogIndex=5, ...) of server 1"."""
+    numbers = ((name, getattr(call.message, name.lower())) for name in SHOWN_FIELDS)
+    fields = [f"{name}={value}" for name, value in numbers if value is not None]
+    if call.entries:
+        fields.append("1 entry" if len(call.entries) == 1 else f"{len(call.entries)} entries")
+    return f"{call.sent.request.method.rpartition('.')[2]}({', '.join(fields)}) of server {call.sent.server}"
+
+
+def is_first_value(change: Change) -> bool:
+    return change.old is ABSENT and len(change.path) == 1
+
+
+def is_opaque(value: Value) -> bool:
+    """Whether a value is a lock or the like, or a list of them. A member of an enum is not."""
+    if isinstance(value, tuple):
+        return bool(value) and all(map(is_opaque, value))
+    return isinstance(value, Opaque) and (value is ABSENT or value.text.startswith("<"))
+
+
+def is_constant(change: Change) -> bool:
+    """Whether a change only gives a field its first value, in a server's first instance."""
+    return is_first_value(change) and (change.owner.incarnation == 1 or is_opaque(change.new) or change.field == "me")
+
+
+def _attributes_in_a_row(change: Change) -> int:
+    return next((n for n, step in enumerate(change.path) if not isinstance(step, str)), len(change.path))
+
+
+def _is_right_after(before: Change, change: Change) -> bool:
+    return before.origin.ident == change.origin.ident and change.time - before.time < MAX_STEP

@@ -1,0 +1,219 @@
+"""Tests of the facts below a failure's message: for each kind of mistake, they lead to the faulty line."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY, Lab
+from labrun.solution.service import find_service
+from labrun.trials.evidence import Explanation, explain
+from labrun.trials.trial_run import LabTest
+from labrun.trials.world_trial import no_output
+from staff.support.paths import SOLUTIONS
+from staff.test_labwatch.test_recorder import trial_of
+
+MARK = "  # the mistake"
+OTHER_NAMES = {
+    "currentTerm": "epoch", "votedFor": "choice", "commitIndex": "safe", "lastApplied": "done", "nextIndex": "cursor",
+    "matchIndex": "known", "electionDue": "alarm", "role": "mode", "log": "tape",
+}  # fmt: skip
+
+
+def edit(file: Path, old: str, new: str) -> int:
+    """Replace a text in a file, and return the number of the line with MARK; 0 if there is none."""
+    source = file.read_text()
+    assert source.count(old) == 1
+    file.write_text(source.replace(old, new))
+    return next((n for n, line in enumerate(file.read_text().splitlines(), 1) if MARK in line), 0)
+
+
+def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
+    for seed in range(1, 9):
+        trial = trial_of(raft, test, paper=True)
+        trial.seed = seed
+        trial.service = find_service(str(service), REPOSITORY) if service else None
+        try:
+            with no_output():
+                trial.run()
+        except Exception as e:
+            trial.record_changes(LabTest(), e)
+            found = explain(trial, [], trial.rules.broken, e)
+            assert len(found.facts) <= 6
+            return found
+    pytest.fail("no trial fails")
+
+
+@pytest.fixture
+def raft(tmp_path: Path) -> Path:
+    return Path(shutil.copy(REPOSITORY / "raft/raft.py", tmp_path / "myraft.py"))
+
+
+MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fact; @ stands for the line with MARK
+    "a cleared vote": (
+        "            reply.Term = self.currentTerm\n            last =",
+        f"            self.votedFor = None{MARK}\n            reply.Term = self.currentTerm\n            last =",
+        "TestManyElections2A",
+        r"choice: \d -> None  in RequestVote \(@\)",
+    ),
+    "a refused vote": (
+        "(args.LastLogTerm, args.LastLogIndex) >= (self.term(last), last)  # section 5.4.1",
+        f"args.LastLogTerm >= self.term(last) and args.LastLogIndex >= last{MARK}",
+        "TestRejoin2B",
+        r"refused RequestVote\(.*LastLogTerm=\d+\) of server \d: `.*` was false, with .*; upToDate is at @",
+    ),
+    "a winner that does not lead": (
+        "if self.votes > len(self.peers) // 2:",
+        f"if self.votes > len(self.peers):{MARK}",
+        "TestInitialElection2A",
+        r"`votes > len\(peers\)` was false.*, with votes = 3  in becomeLeaderIfElected \(@\)",
+    ),
+    "refused entries": (
+        "elif prev > self.lastIndex():",
+        f"elif prev >= self.lastIndex():{MARK}",
+        "TestBasicAgree2B",
+        r"refused AppendEntries\(Term=1, PrevLogIndex=0, .*`prev >= lastIndex\(\)` was true, with .*tape = .* \(@\)",
+    ),
+    "no commit": (
+        "if majority > self.commitIndex and self.term(majority) == self.currentTerm:",
+        f"if majority > self.commitIndex and self.term(majority) < self.currentTerm:{MARK}",
+        "TestBasicAgree2B",
+        r"was false each time since .* in advanceCommitIndex \(@\)",
+    ),
+    "an entry applied twice": (
+        "                    self.lastApplied = self.commitIndex\n",
+        f"                    self.lastApplied = self.commitIndex - (self.commitIndex == 2 and first == 2){MARK}\n"
+        "                    self.lastApplied += first == 3\n",
+        "TestSnapshotBasic2D",
+        r"thread 'server \d applier' put entry \d+ on applyCh  in applier .*\n.*put entry \d+ on applyCh",
+    ),
+    "removed entries": (
+        "            reply.Success = True\n",
+        "            reply.Success = True\n            if prev + len(entries) < self.lastIndex():\n"
+        f"                self.setFrom(prev + len(entries) + 1, []){MARK}\n",
+        "TestUnreliableAgree2C",
+        r"tape: \d+ -> \d+ items, removes .*, for a message that ends at index \d+  in setFrom .* from AppendEntries \(@\)",
+    ),
+    "a lost term": (
+        "self.currentTerm = d.Decode(int)",
+        f"self.currentTerm = d.Decode(int) - 1{MARK}",
+        "TestPersist12C",
+        r"saved for the last time .*\n.*epoch = 0 at the restart  in readPersist \(@\)",
+    ),
+    "one list in two fields": (
+        "            self.matchIndex = [0] * len(self.peers)\n",
+        f"            self.matchIndex = self.nextIndex{MARK}\n",
+        "TestFailAgree2B",
+        r"cursor and known are one object  in becomeLeaderIfElected \(@\)",
+    ),
+    "an exception": (
+        "if i > self.lastIndex() or self.term(i) != entry.Term:",
+        f"if self.term(i) != entry.Term:{MARK}",
+        "TestBasicAgree2B",
+        r"raised the exception, with index = 1  in term .* from AppendEntries \(@\)\n.*had .*tape = \[LogEntry.*epoch = 1.*\n"
+        r".*had the request AppendEntriesArgs\(Term=1, ",
+    ),
+}
+
+
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
+    old, new, test, fact = MISTAKES[mistake]
+    number = edit(raft, old, new)
+    raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
+    facts, causes = explain_first_failure(raft, test)
+    assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
+    assert not any("?" in cause for cause in causes)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "test", "cause"),
+    [
+        (
+            "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
+            "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
+            "TestManyElections2A",
+            r"reads `peer` when it runs",
+        ),
+        ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"was saved as None: write `Decode\(int \| None\)`"),
+        (
+            "        self.electionDue = time.monotonic() + random.uniform(*ELECTION_TIMEOUT)\n\n",
+            "        self.electionDue = time.monotonic() + 1\n        threading.Timer(random.uniform(0.3, 0.6), self.expire).start()\n\n"
+            "    def expire(self):\n        with self.mu:\n            if self.role != LEADER and not self.killed():\n"
+            "                self.startElection()\n\n",
+            "TestInitialElection2A",
+            r"started 6 elections within .* resetElectionTimer \(myraft.py:\d+\) starts a Timer, and no line cancels one",
+        ),
+    ],
+    ids=["comprehension", "None", "Timers"],
+)  # fmt: skip
+def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
+    edit(raft, old, new)
+    edit(raft, "e.Encode(self.votedFor)", "e.Encode(None)" if "None" in old else "e.Encode(self.votedFor)")
+    (found,) = explain_first_failure(raft, test).causes
+    assert re.search(cause, found)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("old", "new", "test", "said"),
+    [
+        (
+            "Op(args.Op, args.Key, args.Value, args.Client, args.Number))",
+            f"Op(args.Op, args.Key, '', args.Client, args.Number)){MARK}",
+            "TestBasic3A",
+            r"(?s)passed <Op Append 0 \d+ \d+> to Start, .* from PutAppend \(@\).* which lacks the operation's key or value",
+        ),
+        (
+            "if op.Number <= self.done.get(op.Client, 0):",
+            f"if op.Number < self.done.get(op.Client, 0):{MARK}",
+            "TestUnreliable3A",
+            r"data\['\d'\] now contains 'x \d+ \d+ y' 2 times  in execute",
+        ),
+        (
+            "self.data = d.Decode(dict[str, str])",
+            f"self.data = dict.fromkeys(d.Decode(dict[str, str]), ''){MARK}",
+            "TestSnapshotRecover3B",
+            r"data\['0'\] no longer contains .* after the restart  in restore \(@\)",
+        ),
+        (
+            "self.done: dict[int, int] = {}",
+            f"self.done = globals().setdefault('DONE', {{}}){MARK}",
+            "TestBasic3A",
+            r"service 1  done is the same object as done of service 0  in __init__ \(@\)",
+        ),
+    ],
+    ids=["a command without its value", "executed twice", "lost in a restart", "a shared table"],
+)
+def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
+    for name in ("server.py", "client.py", "common.py"):
+        shutil.copy(REPOSITORY / "kvraft" / name, tmp_path)
+    number = edit(tmp_path / "server.py", old, new)
+    facts, causes = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
+    output = "\n".join([*facts, *causes])
+    assert re.search(said.replace("@", rf"server\.py:{number}"), output), output
+    assert "without passing it to Start" not in output
+
+
+def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
+    result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(
+        ["*the paper forbids this: *", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"]
+    )
+
+
+def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
+    result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
+    result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"])
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="--isolate needs fork")
+def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
+    lab.variant("    def ticker(self):\n        pass\n")
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--isolate")
+    result.stdout.fnmatch_lines(["*run this test with --sim --trials 20, and without --isolate", "*likely cause: *?*"])

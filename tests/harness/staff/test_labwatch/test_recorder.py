@@ -1,0 +1,258 @@
+"""Tests of the recording of changes: what it contains, and that it neither calls nor changes the solution."""
+
+from __future__ import annotations
+
+import gc
+import random
+import sys
+import textwrap
+import weakref
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.solution.locate import find
+from labrun.solution.service import find_service
+from labrun.trials import virtual_time
+from labrun.trials.trial_recorder import TrialRecorder
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial, Window
+from labwatch.state.inspection import MAX_KEYS, Inspector
+from labwatch.state.recording import Owner, Recording
+from labwatch.state.values import Opaque
+from raft.api import ApplyCh
+from staff.support.paths import SOLUTIONS
+
+SERVER = Owner("raft", 0, 1)
+
+PROGRAM = """\
+import collections, enum, heapq, threading, typing
+from dataclasses import dataclass
+
+Role = enum.Enum("Role", "FOLLOWER LEADER")
+Pair = typing.NamedTuple("Pair", [("term", int), ("command", str)])
+
+@dataclass(slots=True)
+class Entry:
+    term: int
+
+class Part:
+    def __init__(self, server):
+        self.server, self.next = server, 1
+{top}
+class Server:
+    def __init__(self, *arguments):
+        self.term, self.role, self.log, self.table = 0, Role.FOLLOWER, [Entry(0)], {{}}
+        self.parts, self.seen, self.queue = [Part(self)], set(), collections.deque()
+
+    def act(self):
+{body}
+"""
+
+
+class Program:
+    """An instrumented module with one recorded server, outside any world."""
+
+    def __init__(self, folder: Path, body: str, top: str = "") -> None:
+        file = folder / "program.py"
+        file.write_text(PROGRAM.format(top=top, body=textwrap.indent(body, " " * 8)))
+        self.recorder = TrialRecorder(lambda path: True, 0.0, None)
+        self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
+        self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
+        exec(self.recorder.compile(self.module, str(file), False), vars(self.module))
+        self.server = self.recorder.following("raft", self.module.Server)([], 0, None, ApplyCh())
+        self.recording = self.recorder.recording
+        self.first_line = file.read_text().splitlines().index("    def act(self):") + 2
+
+    def act(self) -> list[str]:
+        """Run the body, and return its changes as text."""
+        before = len(self.recording.changes)
+        self.server.act()
+        assert self.recording.error is None
+        return list(map(str, self.recording.changes[before:]))
+
+
+@pytest.mark.parametrize(
+    ("body", "changes"),
+    [
+        ("self.term += 1", ["term: 0 -> 1"]),
+        ("self.term = 0", []),
+        ("self.term, self.role = 2, Role.LEADER", ["term: 0 -> 2", "role: Role.FOLLOWER -> Role.LEADER"]),
+        ("setattr(self, 'term', 3)", ["term: 0 -> 3"]),
+        ("self.__vote = 1", ["_Server__vote: absent -> 1"]),
+        ("del self.term", ["term: 0 -> absent"]),
+        ("self.log.append(Entry(1))", ["log: 1 -> 2 items, adds [1] = Entry(term=1)"]),
+        ("log = self.log\nlog += [Pair(1, 'x')]", ["log: 1 -> 2 items, adds [1] = Pair(term=1, command='x')"]),
+        ("self.log = self.log[:1] + [1, 2]\nself.log = self.log[1:]", ["log: 1 -> 3 items, adds [1:3]", "log: 3 -> 2 items, removes [0]"]),
+        ("self.log = [Entry(0)]", []),
+        ("self.log[0].term = 4", ["log[0].term: 0 -> 4"]),
+        ("entry = self.log.pop()\nentry.term = 4", ["log: 1 -> 0 items, removes [0]"]),
+        ("self.parts[0].next -= 1", ["parts[0].next: 1 -> 0"]),
+        ("self.table['k'] = []\nself.table['k'] += [1]", ["table['k']: absent -> []", "table['k']: 0 -> 1 items, adds [0] = 1"]),
+        ("self.table.setdefault(1, 2)\ndel self.table[1]", ["table[1]: absent -> 2", "table[1]: 2 -> absent"]),
+        ("self.seen.add(7)", ["seen[7]: absent -> present"]),
+        ("[self.queue.appendleft(n) for n in [5]]", ["queue: 0 -> 1 items, adds [0] = 5"]),
+        ("self.log = []\nheapq.heappush(self.log, 2)", ["log: 1 -> 0 items, removes [0]", "log: 0 -> 1 items, adds [0] = 2"]),
+        ("self.timer = threading.Lock()\nself.timer = threading.Event()", ["timer: absent -> <lock>", "timer: <lock> -> <Event>"]),
+        ("self.log.append(self.log)", ["log: 1 -> 2 items, adds [1] = <list>"]),
+    ],
+)  # fmt: skip
+def test_change_is_recorded(tmp_path: Path, body: str, changes: list[str]) -> None:
+    assert Program(tmp_path, body).act() == changes
+
+
+def test_change_has_its_line_and_its_caller(tmp_path: Path) -> None:
+    program = Program(tmp_path, "def follow():\n    self.term = 1\nfollow()")
+    program.act()
+    stack = [(line.function, line.number - program.first_line) for line in program.recording.changes[-1].origin.stack]
+    assert stack == [("follow", 1), ("act", 2)]
+    assert program.recording.changes[0].origin.line.function == "__init__"
+
+
+def test_replayed_changes_give_the_fields(tmp_path: Path) -> None:
+    steps = [
+        "self.log.append(Entry(n))", "del self.log[n:]", "self.log[:n] = [Entry(n)]", "self.log.insert(n, Entry(n))",
+        "self.log = self.log[:n] + [Entry(1), Entry(n)]", "self.log.reverse()", "self.table[n] = self.log[-n:]",
+        "self.table.pop(n, None)", "self.table = dict(self.table)", "self.seen ^= {n}", "self.queue.extend(self.log)",
+        "self.queue.clear()", "self.log and setattr(self.log[0], 'term', n)", "self.table['log'] = self.log",
+    ]  # fmt: skip
+    body = "step, n = self.rng.randrange(14), self.rng.randrange(5)\n"
+    program = Program(tmp_path, body + "".join(f"if step == {n}: {step}\n" for n, step in enumerate(steps)))
+    program.server.rng = random.Random(1)
+    inspector = Inspector(lambda module: module == __name__)
+    for _ in range(150):
+        program.act()
+        fields = program.recording.fields_at(SERVER, 0.0)
+        for name in ("log", "table", "seen", "queue"):
+            assert fields[name] == inspector.copy(getattr(program.server, name))
+
+
+HOSTILE = """
+calls = []
+def spy(name):
+    return lambda self, *arguments: calls.append(name)
+NAMES = "__eq__ __repr__ __iter__ __len__ __bool__ __getattr__ __getitem__ items __str__".split()
+class Meta(type):
+    __eq__, __hash__ = spy("eq of class"), spy("hash of class")
+Spy = Meta("Spy", (), {name: spy(name) for name in NAMES} | {"__module__": __name__, "size": property(spy("size"))})
+SpyList, SpyDict = (type("Sub", (base,), {name: spy(name) for name in NAMES}) for base in (list, dict))
+"""
+
+
+def test_recorder_calls_no_code_of_the_solution(tmp_path: Path) -> None:
+    body = "self.a, self.b, self.c = Spy(), SpyList([1]), SpyDict(k=1)\nself.a.x = 1\nself.b.append(Spy())\nself.c[2] = 3\n1 / 0"
+    program = Program(tmp_path, body, HOSTILE)
+    with pytest.raises(ZeroDivisionError):
+        program.act()
+    assert list(map(str, program.recording.changes[-3:])) == [
+        "a.x: absent -> 1", "b: 1 -> 2 items, adds [1] = Spy()", "c[2]: absent -> 3",
+    ]  # fmt: skip
+    assert program.module.calls == []
+
+
+def test_recorder_keeps_no_object_alive(tmp_path: Path) -> None:
+    """A finalizer may take a lock, so a later one would change the run."""
+    program = Program(tmp_path, "self.parts.pop()")
+    part, server = weakref.ref(program.server.parts[0]), weakref.ref(program.server)
+    program.act()
+    assert part() is None
+    program.journal.started(0, 1, [])
+    program.journal.crashed(0)
+    del program.server
+    gc.collect()
+    assert server() is None
+
+
+def test_large_dict_is_no_longer_compared(tmp_path: Path) -> None:
+    program = Program(tmp_path, f"self.table.update(dict.fromkeys(range({MAX_KEYS + 1})))\nself.table[0] = 1")
+    assert len(program.act()) == 1
+    assert program.recording.fields_at(SERVER, 0.0)["table"] == Opaque(f"<dict of more than {MAX_KEYS} items>")
+
+
+def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: Path) -> None:
+    top = "class Lock:\n    def __enter__(self): pass\n    def __exit__(self, *_): self.server.term = 9\n"
+    program = Program(tmp_path, "lock, index = Lock(), 5\nlock.server = self\nwith lock:\n    self.log[index]", top)
+    with pytest.raises(IndexError) as failed:
+        program.act()
+    raised = program.recorder.finish(failed.value).raised
+    assert (raised.owner, raised.origin.line.number, raised.variables[0]["index"]) == (
+        SERVER,
+        program.first_line + 3,
+        5,
+    )
+    assert list(map(str, program.recording.changes[raised.changes :])) == ["term: 0 -> 9"]
+
+
+# --- in trials ---
+
+
+def trial_of(raft: Path | str, test: str, **options: Any) -> VirtualTrial:
+    file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
+    service = find_service("kvraft", REPOSITORY) if "3" in test[-2:] else None
+    return VirtualTrial(find(str(raft), REPOSITORY), file, test, 1, lambda line: None, service=service, **options)
+
+
+def failed_and_repeated(raft: Path, test: str) -> VirtualTrial:
+    trial = trial_of(raft, test)
+    with pytest.raises(AssertionError) as failed:
+        trial.run()
+    assert trial.recording is None
+    trial.record_changes(LabTest(), failed.value)
+    return trial
+
+
+@pytest.mark.parametrize(
+    ("raft", "test", "race_share"),
+    [
+        ("raft/raft.py", "TestPersist32C", None),
+        ("raft/raft.py", "TestBasicAgree2B", 0.02),
+        pytest.param("raft/raft.py", "TestSnapshotRPC3B", None, marks=pytest.mark.release),
+        *(
+            pytest.param(file, "TestSnapshotInit2D", 0.02, marks=pytest.mark.release, id=file.stem)
+            for file in sorted((SOLUTIONS / "styles").glob("*.py"))
+        ),
+    ],
+)
+def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_share: float | None) -> None:
+    traces = []
+    for window in (None, Window()):
+        trial = trial_of(raft, test, race_share=race_share, window=window)
+        with suppress(AssertionError), trial._recorded():
+            trial.simulate(LabTest(), trace=True)
+        traces.append(trial.events)
+    assert trial.recording.error is None
+    assert len(trial.recording.changes) > 100
+    assert traces[0] == traces[1]
+
+
+def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.MonkeyPatch) -> None:
+    raft = SOLUTIONS / "broken/half_the_votes_are_enough.py"
+    whole: Recording = failed_and_repeated(raft, "TestReElection2A").recording
+    monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 500)
+    part: Recording = failed_and_repeated(raft, "TestReElection2A").recording
+    assert whole.since == 0 < part.since <= part.changes[0].time
+    assert len(part.changes) < len(whole.changes)
+    assert part.fields_at(SERVER, 100.0) == whole.fields_at(SERVER, 100.0)
+
+
+def test_repetition_does_not_stop_in_a_debugger() -> None:
+    """The trace function sees the first run only, and is still there afterwards."""
+    files: list[str] = []
+
+    def trace(frame: Any, event: str, argument: Any) -> None:
+        if frame.f_code.co_name == "Make":
+            files.append(frame.f_code.co_filename)
+
+    before = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        trial = failed_and_repeated(SOLUTIONS / "broken/half_the_votes_are_enough.py", "TestReElection2A")
+        assert sys.gettrace() is trace
+    finally:
+        sys.settrace(before)
+    assert trial.recording.changes
+    assert len(files) == 3
