@@ -21,6 +21,7 @@ if sys.platform == "win32":
 from labgrade import autograder
 from labgrade.base import policy
 from labgrade.base.errors import GradingError
+from labgrade.base.paths import READY_POLICIES
 from labgrade.base.policy import Grading, Kind, Paper
 from labgrade.base.scratch import stopping_on_signals
 from labgrade.base.selection import collect
@@ -47,6 +48,7 @@ from labrun.parts import ALL_PARTS, PARTS
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
+POLICY_FILE = f"a TOML file with the keys below, or a part for its ready policy: {', '.join(ALL_PARTS)}"
 ROSTER = "the class list: Moodle's grading worksheet, Canvas's gradebook, or a table with names and IDs (kept in --out)"
 GROUPS = "a table with the students' groups, such as Canvas exports for a group set (kept in --out)"
 CLUSTER = "run on Dask workers: a scheduler's address or file (docs/platforms.md)"
@@ -84,7 +86,7 @@ def _parser() -> argparse.ArgumentParser:
         added.set_defaults(run=run)
         if policy:
             added.epilog, added.formatter_class = POLICY, argparse.RawDescriptionHelpFormatter
-            added.add_argument("--policy", type=Path, metavar="FILE", help="a TOML file with the keys below")
+            added.add_argument("--policy", type=_policy_file, metavar="FILE", help=POLICY_FILE)
             added.add_argument("--with", dest="tests", **_repeatable("FILE"), help="a lab test of your own, test_*.py")
         return added.add_argument
 
@@ -153,7 +155,7 @@ def _parser() -> argparse.ArgumentParser:
 
     add = command(_handout, "make or update the folder that students get, without solutions", policy=True)
     add("folder", type=Path, metavar="DIR", help="a new folder, or with --update a student's")
-    add("--part", choices=ALL_PARTS, help="the last part of the lab that it contains (2D; with --update, as before)")
+    add("--part", choices=ALL_PARTS, help="its last part (2D, or the ready policy's; with --update, as before)")
     add("--without-harness-tests", dest="harness", action="store_false", help="leave out the tests of the harness")
     add("--update", action="store_true", help="update a student's folder to this lab, and keep the student's files")
 
@@ -196,6 +198,12 @@ def _at_least_one(text: str) -> int:
     if not text.isascii() or not text.isdigit() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"a whole number of at least 1, not {text!r}")
     return int(text)
+
+
+def _policy_file(text: str) -> Path:
+    """The file that --policy names. The name of a part means its ready policy, unless a file has that name."""
+    is_ready = text.upper() in ALL_PARTS and not Path(text).is_file()
+    return READY_POLICIES / f"{text.upper()}.toml" if is_ready else Path(text)
 
 
 def _test(text: str) -> str:
@@ -303,7 +311,10 @@ def _handout(options: argparse.Namespace) -> None:
     grading = policy.read(options.policy, tests=options.tests)
     names = collect(grading) if options.policy else []
     described = grading if options.policy else None
-    part = options.part or ("2A" if options.update else "2D")  # an update removes no part
+    if options.policy and options.policy.parent == READY_POLICIES:
+        part = options.part or grading.parts
+    else:
+        part = options.part or ("2A" if options.update else "2D")  # an update removes no part
     made = Handout(part, list(map(Path, grading.tests)), options.harness, described, names)
     lines = made.update(options.folder) if options.update else made.make(options.folder)
     print("\n".join(lines))

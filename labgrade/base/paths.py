@@ -17,6 +17,7 @@ _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness
 DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
+READY_POLICIES = HOME / "labgrade" / "policies"  # one for each part, such as 2A.toml
 
 
 def lab_tests() -> list[Path]:
