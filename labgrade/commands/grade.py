@@ -18,7 +18,7 @@ from labgrade.platforms.common import HandedInFile
 from labgrade.results.changes import read_scores
 from labgrade.results.grades import read_grades
 from labgrade.results.pages.rendering import load_templates
-from labgrade.results.publish import publish
+from labgrade.results.publish import maximums_in_class_list, publish
 from labgrade.results.texts import closing_table
 from labgrade.results.uploads import ClassResults, return_grades
 from labgrade.running.batch import Batch, open_batch
@@ -105,14 +105,16 @@ def return_class(
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
-    """Its folder has only the grades, and cannot keep the answer to a question."""
+    """The first release stored only the grades."""
     (grades, grading), read = read_grades(out), NameReader(roster, [])
     paths = {name: Path(g.path) for name, g in grades.items()}
     submissions = {name: unexamined(name, [HandedInFile(path, read(path.name))]) for name, path in paths.items()}
     matches = match(submissions.values(), roster)
-    for name, s in submissions.items():
-        if question := open_question(s, matches, shown_path(out)):
-            grades[name].withheld = f"{question}. Before that, repeat the `grade` command of this older release"
+    maximums = maximums_in_class_list(grades, matches, roster, grading.assignment)
+    for name, g in grades.items():
+        g.names, g.max_in_class_list = matches.names(name), maximums.get(name, 0.0)
+        if open_question(submissions[name], matches, ""):
+            g.withheld = "its student or status is in doubt, and this old folder can keep no answer. Run `grade` again"
     return ClassResults(grading, submissions, grades, roster, matches)
 
 

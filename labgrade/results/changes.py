@@ -24,6 +24,7 @@ class WrittenScores(NamedTuple):
 
     of_submissions: dict[Hashable, Entry]
     of_students: dict[Hashable, Entry] | None  # None without a class list
+    paths: dict[Hashable, str]  # of all submissions, by their names
 
 
 def read_scores(out: Path) -> WrittenScores | None:
@@ -35,14 +36,15 @@ def read_scores(out: Path) -> WrittenScores | None:
     of_submissions: dict[Hashable, Entry] = {
         name: Entry(name, f"{g.score:g}") for name, g in grades.items() if has_score(g)
     }
+    paths: dict[Hashable, str] = {name: g.path for name, g in grades.items()}
     if not (file := own_file(out, SCORES)).is_file():
-        return WrittenScores(of_submissions, None)
+        return WrittenScores(of_submissions, None, paths)
     of_students: dict[Hashable, Entry] = {}
     with contextlib.suppress(GradingError):  # a file without scores has no students
         table = Roster.read(file)
         column = ScoreColumn(table, grading.assignment).index
         of_students = {x.who: Entry(x.label, cell) for x in table.students if (cell := table.cell(x.row, column))}
-    return WrittenScores(of_submissions, of_students)
+    return WrittenScores(of_submissions, of_students, paths)
 
 
 def describe_changes(before: WrittenScores | None, now: WrittenScores | None) -> list[str]:
@@ -51,7 +53,9 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None) ->
         return []
     old, new = before.of_students, now.of_students
     if old is None or new is None or (old and new and not old.keys() & new.keys()):
-        old, new = before.of_submissions, now.of_submissions
+        by_path = {path: name for name, path in now.paths.items()}  # the first release chose other names
+        renamed = {name: by_path.get(path, name) for name, path in before.paths.items() if name not in now.paths}
+        old, new = {renamed.get(name, name): x for name, x in before.of_submissions.items()}, now.of_submissions
     return _differences(old, new)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
@@ -20,6 +21,8 @@ from labgrade.results.texts import describe_grade, first_failure
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import Graded
+from labgrade.students.matching import Matches
+from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.worker.run_folder import Run, opened
 from labrun import HOME
@@ -31,7 +34,8 @@ LOG = 200_000  # bytes of a log that are kept
 def publish(graded_class: GradedClass) -> list[Grade]:
     """Compute the grades of the submissions that count, and write them. Raises GradingError if the disk refuses."""
     out, grading, matches = graded_class.out, graded_class.grading, graded_class.matches
-    maximums, grades = _maximums_in_class_list(graded_class), []
+    maximums = maximums_in_class_list(graded_class.submissions, matches, graded_class.roster, grading.assignment)
+    grades = []
     with disk_errors(out):
         for graded in graded_class:
             if graded.name not in matches.replaced:
@@ -50,13 +54,14 @@ def publish(graded_class: GradedClass) -> list[Grade]:
     return grades
 
 
-def _maximums_in_class_list(graded_class: GradedClass) -> dict[str, float]:
+def maximums_in_class_list(
+    names: Iterable[str], matches: Matches, roster: Roster | None, assignment: str
+) -> dict[str, float]:
     """The maximum score that the class list has for each submission, by the submission's name."""
-    roster, students = graded_class.roster, graded_class.matches.students
     if not roster:
         return {}
-    column = ScoreColumn(roster, graded_class.grading.assignment)
-    return {name: column.maximum(students.get(name, roster.students)[0]) for name in graded_class.submissions}
+    column = ScoreColumn(roster, assignment)
+    return {name: column.maximum(matches.students.get(name, roster.students)[0]) for name in names}
 
 
 def _grade_with_files(graded_class: GradedClass, graded: Graded) -> Grade:

@@ -6,8 +6,8 @@ import os
 from dataclasses import replace
 
 from labgrade.students.matching import match
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
-from labgrade.submissions.export_names import ReadName
 from labgrade.submissions.submission import Submission, examine
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
@@ -23,18 +23,9 @@ def brought_back(s: Submission) -> Submission:
     return s.deciding(removed=False, answered_status="")
 
 
-def is_misread(s: Submission, read: ReadName) -> bool:
-    """Whether the name of one of a submission's files points to another student than when it was examined."""
-    if s.has_substitute or all(read(path.name).who == s.export_name.who for path in s.paths):
-        return False
-    files = s.files_on_disk(read)
-    existing = set(filter(os.path.lexists, s.paths))
-    return not files or files[-1].name.who != s.export_name.who or not existing <= {file.path for file in files}
-
-
-def reread(s: Submission, read: ReadName) -> Submission:
+def reread(s: Submission, read: NameReader) -> Submission:
     """Give a misread submission the facts in its name, if its results stay valid. Otherwise it must be graded again."""
-    if not is_misread(s, read):
+    if not read.was_misread(s):
         return s
     files = s.files_on_disk(read)
     if not files:
@@ -44,4 +35,5 @@ def reread(s: Submission, read: ReadName) -> Submission:
     if again.path != s.path or not set(filter(os.path.lexists, s.paths)) <= set(again.paths):
         return s
     kept = {name: getattr(s, name) for name in ("late", "packages", "own_tests", "is_newer_than_list", "replaced_by")}
-    return replace(again, **kept) if again.has_same_files(s) else s
+    is_same_file = again.only_file and again.digest == s.digest  # earlier releases did not store `only_file`
+    return replace(again, **kept) if is_same_file or again.has_same_files(s) else s

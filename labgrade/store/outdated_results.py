@@ -10,9 +10,8 @@ from pathlib import Path
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.wording import listed
-from labgrade.store.class_list_changes import is_misread
 from labgrade.store.trial_results import Graded
-from labgrade.submissions.export_names import ReadName
+from labgrade.students.readings import NameReader
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
@@ -21,10 +20,10 @@ from labgrade.submissions.submission_copy import copy_submission
 CHANGED = "its files have changed"
 
 
-def why_outdated(graded: Graded, read: ReadName) -> str:
+def why_outdated(graded: Graded, read: NameReader) -> str:
     """Compare a stored submission with the disk. Return what has changed; "" if nothing has, or its files are gone."""
     s = graded.submission
-    if is_misread(s, read):
+    if read.was_misread(s):
         return "the class list has changed the reading of its file names"
     files = s.files_on_disk(read)
     if s.reason or not files:

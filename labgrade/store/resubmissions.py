@@ -34,7 +34,7 @@ def with_known_names(
         return bool(s.platform and s.id) and (s.platform, s.id) == (known.platform, known.id)
 
     def is_moved(s: Submission, known: Submission) -> bool:
-        if s.platform or known.platform or _file_of(s) != _file_of(known):
+        if _file_of(s) != _file_of(known):
             return False
         return not known.path.exists() or known.path.samefile(s.path) or (_folder_of(s), _folder_of(known)) in twins
 

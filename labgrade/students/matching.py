@@ -70,10 +70,8 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
     teams = {group for group, size in sizes.items() if group and size <= MAX_TEAM}
     clues = {}
     for s in submissions:
-        if s.name in matches.unclear:
-            for name in matches.unclear[s.name][1]:
-                in_doubt = each_once(read.lookup.clues(unexamined(s.name, [HandedInFile(s.path, name)])))
-                matches.in_doubt |= {student.who for student in in_doubt}
+        if s.name in matches.unclear or read.was_misread(s):  # it has no score yet, and replaces no other submission
+            matches.in_doubt |= {student.who for student in _possible_students(s, read, read.lookup)}
         else:
             clues[s.name] = read.lookup.clues(s)
             _decide(matches, s, clues[s.name], teams)
@@ -92,6 +90,12 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
         _keep_newest(matches, rivals)
     _share_in_teams(matches, roster, teams)
     return matches
+
+
+def _possible_students(s: Submission, read: NameReader, lookup: Lookup) -> list[Student]:
+    """The students to whom any remaining reading of a submission's file names points."""
+    files = [HandedInFile(path, name) for path in s.paths for name in read.remaining(path.name)]
+    return each_once(clue for file in files for clue in lookup.clues(unexamined(s.name, [file])))
 
 
 def _decide(matches: Matches, s: Submission, clues: Sequence[Clue], teams: Collection[str]) -> None:

@@ -6,6 +6,7 @@ readings that the class list supports best remain. If several do, the grader ask
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 
 from labgrade.platforms.common import ExportName
@@ -39,6 +40,13 @@ class NameReader:
         if s.decisions.assigned or s.has_substitute:
             return []
         return [path.name for path in s.paths if len(self.remaining(path.name)) > 1]
+
+    def was_misread(self, s: Submission) -> bool:
+        """Whether the name of one of a submission's files points to another student than when it was examined."""
+        if s.has_substitute or all(self(path.name).who == s.export_name.who for path in s.paths):
+            return False
+        files, existing = s.files_on_disk(self), set(filter(os.path.lexists, s.paths))
+        return not files or files[-1].name.who != s.export_name.who or not existing <= {file.path for file in files}
 
     def _best_supported(self, text: str) -> list[ExportName]:
         usual = [name for name in readings(text) if not name.is_unusual] or [plain_name(text)]

@@ -88,7 +88,7 @@ def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse
     for name, work in work_of(truth, course).items():
         for person in (x for x in work.people if x.id not in scores):
             assert name in asked or person.name in asked, printed
-        for partner in (x for x in work.people if x is not work.sender and x.id in scores):
+        for partner in (x for x in work.people if x.name != work.sender.name and x.id in scores):
             assert partner.name in shared, printed
 
 
@@ -100,9 +100,9 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
             return ["grade"]
         if found := re.search(r"`(accept out \S+)`", question):
             return found[1].split()
-        if found := re.search(r"`assign out (\S+) NUMBER`", question):
-            sender = works[found[1]].sender
-            return ["assign", "out", found[1], str(sender.number) if truth.platform else sender.id]
+        if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) NUMBER`", question):
+            sender = next(work.sender for work in truth.works if work.file.endswith(found[1]))
+            return ["assign", "out", found[2], str(sender.number) if truth.platform else sender.id]
         if found := re.search(r"(?:nobody gets the score of|has no student for) ([^\s,:]+).*`assign`", question):
             return ["assign", "out", found[1], works[found[1]].sender.id]
     return []

@@ -3,6 +3,9 @@
 `released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is styles/ticker.py and bob's is
 BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two gradings with isolated trials.
 Of each pair of gradings, one is finished, and the other was killed after a few of its trials.
+
+`released/odd-courses.tar.xz` has three courses that each release has graded, some of them wrongly: COMMIT/canvas,
+COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for them.
 """
 
 from __future__ import annotations
@@ -168,6 +171,62 @@ def test_copy_of_a_course_is_not_doubled_while_the_original_exists(course: Small
     course.write("subs/bob.py", Path("subs/ann.py").read_text())
     course.grade(files="subs/*")
     assert course.scores() == old_scores() | {"bob": 30}
+
+
+RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a"]
+
+
+@pytest.fixture
+def odd_course(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    with tarfile.open(RELEASED / "odd-courses.tar.xz") as archive:
+        archive.extractall(tmp_path, [x for x in archive if x.name.startswith(request.param)], filter="data")
+    monkeypatch.chdir(request.param)
+    return course
+
+
+@pytest.mark.parametrize(
+    ("odd_course", "change"),
+    [
+        ("97a521f/canvas", "Ada Bos: 100 before, 80 now"),  # when it is graded again: this release had no penalty
+        ("79d03a1/canvas", "7_LATE_20101_880001_raft: 30 before, 24 now"),
+        ("b7ef8d7/canvas", "Ada Bos: 100 before, 80 now"),
+        ("e33de1a/canvas", "Ben Eng: 100 before, 80 now"),
+    ],
+    indirect=["odd_course"],
+)
+def test_misread_names_from_canvas_are_corrected_and_listed(odd_course: SmallCourse, change: str) -> None:
+    """The late group "7" paid no penalty, and Cy's group "Team_12" was taken for Dan, whose number is 12.
+
+    With the last release, the staff has replaced Dan's file by one that he has sent.
+    """
+    printed = odd_course.run("return", "out", "--roster", "class.csv", "--groups", "groups.csv")
+    printed += odd_course.grade(files="subs/*")
+    assert f"\n  {change}\n" in printed
+    assert "questions" not in printed
+    dans = "100" if Path("mail").exists() else "0"
+    assert odd_course.upload(key=1) == {"20101": "80", "20102": "80", "20103": "0", "12": dans}
+    names = ["group7_20101_880001", "roedan_12_880090", "team12_20103_880050"]
+    assert odd_course.feedback_zip() == [f"{name}_feedback.html" for name in names]
+
+
+@pytest.mark.parametrize("odd_course", [f"{release}/moodle" for release in RELEASES], indirect=True)
+def test_graded_draft_loses_its_score_until_it_is_accepted(odd_course: SmallCourse) -> None:
+    assert re.search(
+        "questions:\n  Ada.Bos_70.* has no score yet", odd_course.run("return", "out", "--roster", "class.csv")
+    )
+    assert odd_course.upload(key=1) == {"Ben Eng": "0"}
+    odd_course.grade(files="subs/*")
+    assert "changed scores:\n  new: Ada Bos (0)\n" in odd_course.run("accept", "out", "ada")
+
+
+@pytest.mark.parametrize("odd_course", ["b7ef8d7/plain", "e33de1a/plain"], indirect=True)
+def test_score_that_students_without_a_group_shared_is_taken_back(odd_course: SmallCourse) -> None:
+    assert "changed scores:\n  Zed Zorn: 0 before, no score now\n" in odd_course.run("return", "out")
+    assert odd_course.upload() == {"Ada Bos": "0"}
 
 
 def test_records_of_a_report_are_read(released: Path) -> None:
