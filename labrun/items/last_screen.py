@@ -13,7 +13,7 @@ from labrun.items.wrapping import wrap
 from labrun.record import Record
 
 MIN_MESSAGE = 3  # rows that a long message gets before the likely causes get any
-FACT_INDENT = "  "
+FACT_INDENT = "  "  # continuations have it twice
 OMITTED = "..."
 
 
@@ -30,6 +30,9 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     """Fit a failure into `height` rows of `width` characters. `text` is its whole message."""
     room = height - 2 - count_rows([record.repeat], width)
     message = [row for row in wrap(text, width) if row.strip()]
+    if len(message) > MIN_MESSAGE:  # the lab's own sentence may have line breaks, as in "wanted:\nx\n, got\ny"
+        first, rest = text[: len(record.message)], text[len(record.message) :]
+        message = [row for row in wrap(first.replace("\n", " ") + rest, width) if row.strip()]
     facts = _fit_facts(record.facts, width, room - min(len(message), MIN_MESSAGE - 1))
     room -= count_rows(facts, width)
     all_causes = wrap("\n".join(record.causes), width) if record.causes else []
@@ -60,7 +63,7 @@ def _fit_facts(facts: Sequence[str], width: int, room: int) -> list[str]:
     """Wrap the facts. Until they fit, remove words from the middle of the longest: a fact ends with its line."""
     words = [fact.split(" ") for fact in facts]
     while True:
-        wrapped = [wrap(FACT_INDENT + " ".join(fact), width) for fact in words]
+        wrapped = [wrap(FACT_INDENT + " ".join(fact), width, FACT_INDENT * 2) for fact in words]
         rows = [row for fact in wrapped for row in fact]
         longest = max(zip(wrapped, words, strict=True), key=lambda pair: count_rows(pair[0], width), default=None)
         if longest is None or count_rows(rows, width) <= room or len(longest[0]) == 1 or len(longest[1]) <= 3:

@@ -32,7 +32,8 @@ from labrun.trials_table import counted, repeat_lines, trials_table
 if TYPE_CHECKING:
     from labrun.report import Report
 
-ROWS_BELOW = 4  # of the first failure: up to two that say why pytest has stopped, its last line, and the prompt
+ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
+ROWS_OF_STOP = 2  # in which pytest and xdist say that -x has ended the run
 SENTENCE = re.compile(r"  \S|Test\b| +likely cause: ")  # a line of the lab, but not of a hunt's scenario
 
 
@@ -281,6 +282,7 @@ class Terminal:
     def _fit(self, report: pytest.TestReport, lines_below: list[str]) -> LastScreen:
         width = terminal_width(self.config)
         height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
+        height -= ROWS_OF_STOP if self.config.option.maxfail else 0
         return fit_failure(report.lab, getattr(report, "lab_message", report.lab.message), width, height)
 
     def _format_reports(
@@ -321,7 +323,8 @@ class Terminal:
 
 
 def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: LastScreen) -> None:
-    reporter.write_sep("=", f"lab: first failure, {record.test}")
+    omitted = " (likely causes above)" if record.causes and not screen.causes else ""
+    reporter.write_sep("=", f"lab: first failure, {record.test}{omitted}")
     for line in screen.message:
         reporter.write_line(line, red=True, bold=True)
     for line in screen.facts:

@@ -17,12 +17,15 @@ _GLUE = "\0"  # replaces a space at which no line may end
 _ERROR_LINE = re.compile(r"E {3,}")  # in pytest's tracebacks
 
 
-def wrap(text: str, width: int) -> list[str]:
-    """Return lines of at most `width` characters, except for commands and long words. Continuations are indented."""
-    return [row for line in text.split("\n") for row in _wrap_line(line, width)]
+def wrap(text: str, width: int, indent: str | None = None) -> list[str]:
+    """Return lines of at most `width` characters, except for commands and long words.
+
+    A continuation begins with `indent`, or by default a little to the right of its line's text.
+    """
+    return [row for line in text.split("\n") for row in _wrap_line(line, width, indent)]
 
 
-def _wrap_line(line: str, width: int, indent: str | None = None) -> list[str]:
+def _wrap_line(line: str, width: int, indent: str | None) -> list[str]:
     if len(line) <= width or _COMMAND.match(line):
         return [line]
     if indent is None:

@@ -119,6 +119,23 @@ def test_long_failure_keeps_each_fact_with_its_line(fact_words: int, message_lin
     assert not screen.has_all_causes
 
 
+def test_message_with_line_breaks_keeps_both_values() -> None:
+    message = "get wrong value, wanted:\nx 0\n, got\nx 1\n"
+    record = failure(message=message, facts=(WORDS,) * 6)
+    assert fit_failure(record, f"{message}: at 5 s", 80, 20).message == [
+        "get wrong value, wanted: x 0 , got x 1 : at 5 s"
+    ]
+
+
+def test_facts_stand_directly_below_the_message(lab: Lab) -> None:
+    lab.variant("    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
+    result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
+    message, fact, *rest = visible(result.outlines).partition("first failure, TestInitialElection2A")[2].split("\n")[1:]
+    assert message.startswith("IndexError: list index out of range")
+    assert fact.startswith("  ")
+    assert "currentTerm" in " ".join([fact, *rest])
+
+
 def test_tall_terminal_shows_the_whole_failure() -> None:
     screen = fit_failure(failure(facts=(WORDS,), causes=(WORDS, WORDS)), WORDS, 80, 50)
     assert " ".join([*screen.message, *screen.facts, *screen.causes]).split() == WORDS.split() * 4
