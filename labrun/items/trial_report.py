@@ -84,6 +84,8 @@ class TrialReport:
         """The failure's message with the details that the record omits, such as the servers' terms or the threads."""
         message = self._record.message
         text = facts_of(self._error) if self._error is not None else ""
+        if self._record.story:  # the second paragraph describes the hunt, and would separate the message from its facts
+            text = text.partition("\n\n")[0]
         return text if text.startswith(message) else "\n".join([message, *text.split("\n")[1:]])
 
     def after_ctrl_c(self) -> InterruptedTrial:

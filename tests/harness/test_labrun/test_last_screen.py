@@ -74,6 +74,7 @@ def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     raft = lab.variant("    def GetState(self):\n        return 1, True")
     screen = visible(lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", raft.name).outlines)
     assert re.search(r"first failure, TestHunt2A =+\n\w.*\npytest -m 2A --hunt \d+x --raft raft.py", screen, re.DOTALL)
+    assert "shrunk from" not in screen.partition("first failure")[2]
 
 
 @needs_whole_lab
