@@ -205,7 +205,8 @@ class Folder:
             return self._search(self.python)
         of_lab = tuple(f"{self.top}{name}{end}" for name in LAB - {"raft"} for end in ("/", ".py") if self._is_handout)
         own = [name for name in self.python if not name.startswith(of_lab) and not self.source(name).shipped]
-        return self._search(own) if any(self.source(name).defines for name in own) else Candidates([shipped], "name")
+        has_own = any(self.source(name).defines and not _is_service_api(name) for name in own)
+        return self._search(own) if has_own else Candidates([shipped], "name")
 
     def other_rafts(self, chosen: str) -> list[str]:
         """The student's other files that define Make, at the top or beside the chosen one, and that it does not use."""
@@ -248,9 +249,15 @@ class Folder:
 
     def _search(self, names: list[str]) -> Candidates:
         """Look for Make in these files. Without it, return the first file that cannot be parsed."""
+        names = [name for name in names if not _is_service_api(name)]
         offering = [name for name in names if self.source(name).defines]
         offering = offering or [name for name in names if self.source(name).mentions]
         return Candidates(offering or [name for name in names if self.source(name).problem][:1], "search")
+
+
+def _is_service_api(name: str) -> bool:
+    """Whether a path is that of the lab's kvraft/api.py, whose Make only passes a call on to the Raft."""
+    return f"/{name}".endswith("/kvraft/api.py")
 
 
 def _imported_names(node: ast.AST) -> list[str]:

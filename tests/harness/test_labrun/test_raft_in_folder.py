@@ -9,6 +9,7 @@ import pytest
 from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
+from labrun.solution.raft_in_folder import Folder
 
 MAKE = "def Make(*args): return 1\n"
 
@@ -102,3 +103,10 @@ def test_file_with_nul_bytes_is_named(tmp_path: Path, raft: bytes, helper: bytes
     (tmp_path / "a_file_that_nobody_imports.py").write_text(MAKE, "utf-16")
     with pytest.raises(SolutionError, match=f"^cannot load the solution: {message}"), loaded(find("mine.py", tmp_path)):
         pass
+
+
+@pytest.mark.parametrize("raft", ["raft/raft.py", "raft/mine.py"])
+def test_make_of_the_services_api_is_no_raft(tmp_path: Path, raft: str) -> None:
+    sources = {raft: "raft/skeleton.py", "kvraft/api.py": "kvraft/api.py"}
+    write(tmp_path, {name: (REPOSITORY / source).read_text() for name, source in sources.items()})
+    assert Folder.on_disk(tmp_path).find_raft().files == [raft]
