@@ -206,6 +206,8 @@ def test_command_writes_a_varied_raft_with_a_change(tmp_path: Path) -> None:
     assert (status, output) == (0, f"{tmp_path / 'raft.py'}\n")
     source = (tmp_path / "raft.py").read_text()
     assert ("'Raft.AppendEntry'" in source, "self.dead.set()" in source) == (True, False)
+    status, output = run_tool("", "--write", tmp_path)
+    assert (status, (tmp_path / "raft.py").read_text()) == (1, source), output
 
 
 @pytest.mark.release

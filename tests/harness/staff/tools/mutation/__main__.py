@@ -85,8 +85,8 @@ def write(subject: Subject, only: re.Pattern[str], folder: Path) -> None:
     names = list(filter(only.search, subject.mutants)) if only.pattern else []
     if only.pattern and len(names) != 1:
         sys.exit("\n    ".join([f"--write needs one change, but --only matches {len(names)}", *names]))
-    if folder.resolve() == subject.solution.root.resolve():
-        sys.exit(f"--write {folder} would overwrite the solution; name another folder")
+    if folder.is_file() or any(folder.glob("*.py")):
+        sys.exit(f"--write {folder} could overwrite a solution; name a folder without Python files")
     mutants = [subject.mutants[name] for name in names]
     print(subject.write({mutant.file: mutant.change.source for mutant in mutants}, folder))
 

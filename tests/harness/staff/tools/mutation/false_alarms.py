@@ -69,8 +69,8 @@ def describe(subject: Subject, finding: Finding, seed: int) -> str:
         return f"passed   {subject.label}: {finding.scenarios} scenarios"
     raft, commands = subject.solution.file.relative_to(HOME), []
     if subject.variation:
-        commands.append(f"python -m {__package__} --vary {subject.variation.name} --write varied")
-        raft = Path("varied", raft.name)
+        commands.append(f"python -m {__package__} --vary {subject.variation.name} --write {subject.label}")
+        raft = Path(subject.label, raft.name)
     commands.append(f"pytest -m {finding.test[-2:]} --raft {raft} --hunt {finding.scenarios}x --seed {seed}")
     verdict = "FAILED" if finding.is_failure else "WARNING"
     return "\n    ".join([f"{verdict:9}{subject.label}: {finding.message}", *commands])
