@@ -119,8 +119,9 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
     yield from (_fill(max(index, agreed + boundary.conflicts) + rng.choice(TAILS)), applied(EVERY_ROLE))
     if boundary.is_installed:
         yield from (Step("restart", roles=FIFTH), applied(FIFTH), *elect(FIFTH), *lose_held())
-    else:
-        yield from maybe(rng, Step("bounce", roles=rng.choice([LEADER, all_but(FOLLOWER)])), NEW_LEADER)
+    elif rng.random() < 0.6:
+        yield from (Step("bounce", roles=rng.choice([LEADER, all_but(FOLLOWER)])), NEW_LEADER)
+        yield from maybe(rng, Step("burst"), applied(EVERY_ROLE))  # the log ends in a later term than the snapshot
     yield from (Step("restart", roles=FOLLOWER), Step("join_all"), stored(FOLLOWER), beats(2))
     yield from _use_follower(rng)
 

@@ -27,6 +27,7 @@ FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[
 LOOK_SHARE = 0.3  # in this share of the scenarios, a `look` follows each pause of more than a heartbeat
 MEAN_STEPS, MAX_STEPS = 8, 60
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
+WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no commands
 LONG_PAUSE = Step("wait", timeouts=1.25)  # replaces several pauses
 MAX_BURST = {"2A": 0, "2B": 4, "2C": 4, "2D": 12, "3A": 0, "3B": 0}
 """The most commands of a burst. In 2D, services make a snapshot after every ten."""
@@ -83,7 +84,7 @@ def _steps_of(rng: Random, pattern: Pattern, part: str) -> Iterator[Step]:
         if _NEEDS.get(step.kind, step.kind) in KINDS[part]:
             yield step
         else:
-            yield WAIT.with_pause_of(step)._replace(beats=step.beats + 1.5 * step.kind.startswith("await_"))
+            yield WAIT.with_pause_of(step)._replace(beats=step.beats + (WAIT_BEATS if step.awaits_a_state else 0))
 
 
 def vary(rng: Random, scenario: Scenario) -> Scenario:

@@ -18,7 +18,7 @@ from labwatch import journal as j
 from labwatch.message_fields import Recognised, Vocabulary, kind_of
 from labwatch.recognition import recognise
 
-PROBE_SERVERS = 7  # each follower shows one election timeout
+PROBE_SERVERS = 7  # each follower shows two election timeouts
 PROBE_PARTS = {"3A": "2C", "3B": "2D"}  # the probe runs without clients, whose commands would hide the heartbeats
 MIN_BEAT, MAX_BEAT = 0.02, 0.5  # s
 MIN_TIMEOUT, MAX_TIMEOUT = 0.2, 5.0  # s
@@ -57,7 +57,7 @@ def probe_for(part: str) -> Scenario:
     elif part != "2A":
         steps += [Step("burst"), Step("await_applied", roles=LEADER)]
     steps += [Step("wait", beats=6), Step("hold_requests", roles=EVERY_ROLE, receivers=EVERY_ROLE)]
-    steps += [Step("await_timeout", roles=all_but(LEADER)), Step("stop_holding"), Step("lose")]
+    steps += [*[Step("await_timeout", roles=all_but(LEADER))] * 2, Step("stop_holding"), Step("lose")]
     return Scenario(part, PROBE_SERVERS, tuple(steps))
 
 
@@ -94,10 +94,17 @@ def _gaps_between_heartbeats(events: Sequence[j.Event]) -> list[float]:
 
 
 def _timeouts(events: Sequence[j.Event], held: int) -> list[float]:
-    """Return the seconds from each follower's last heartbeat before the event `held` to its first request."""
+    """Return the seconds that followers have waited before their requests. No message arrives after the event `held`."""
     last = {e.server: e for e in events[:held] if type(e) is j.Began or type(e) is j.Sent}
-    heard = {server: e.time for server, e in last.items() if type(e) is j.Began}
-    return [e.time - heard.pop(e.server) for e in events[held:] if type(e) is j.Sent and e.server in heard]
+    since = {server: e.time for server, e in last.items() if type(e) is j.Began}
+    timeouts = []
+    for e in events[held:]:
+        if type(e) is j.Noted and e.text.startswith("lose "):
+            break
+        if type(e) is j.Sent and e.server in since:
+            timeouts.append(e.time - since[e.server])
+            since[e.server] = e.time
+    return [seconds for seconds in timeouts if seconds > MIN_TIMEOUT / 2]  # not between the requests of one election
 
 
 def _clamp(seconds: float, least: float, most: float) -> float:

@@ -8,11 +8,10 @@ Shrinking first replaces the waits of a scenario by pauses of the same length, w
 
 from __future__ import annotations
 
-import itertools
 import math
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
 
@@ -179,29 +178,46 @@ class Hunt:
         deadline = min(self.seconds + MAX_SHRINK_TIME, (self.amount.seconds or math.inf) + MAX_OVERTIME)
         tried: set[tuple[Scenario, int]] = set()
         for seeds in SEEDS_TRIED:
-            while self._shrink_once(found, seeds, tried, deadline):
-                pass
+            start: int | None = 0
+            while start is not None:
+                start = self._shrink_once(found, _candidates(found.outcome, seeds, start), tried, deadline)
 
-    def _shrink_once(self, found: Found, seeds: int, tried: set[tuple[Scenario, int]], deadline: float) -> bool:
-        """Replace the scenario by a smaller one that ends in the same way. Return False if there is none."""
-        seed, current = found.outcome.seed, found.outcome.scenario
-        has_waits = any(step.kind.startswith("await_") for step in current.steps)
-        timed = [replace(current, steps=found.outcome.timed_steps)] if has_waits else []
-        for scenario in itertools.chain(timed, smaller(current)):
-            for candidate in ((scenario, seed + k) for k in range(seeds)):
-                if candidate in tried:
-                    continue
-                found.is_out_of_time = self.seconds >= deadline
-                if found.runs >= MOST_RUNS or found.is_out_of_time:
-                    return False
-                tried.add(candidate)
-                found.runs += 1
-                outcome = self._run(*candidate)
-                self.progress(self)
-                if outcome.is_like(found.first) and _size(outcome) < _size(found.outcome):
-                    found.outcome = outcome
-                    return True
-        return False
+    def _shrink_once(
+        self,
+        found: Found,
+        candidates: Iterator[tuple[int, Scenario, int]],
+        tried: set[tuple[Scenario, int]],
+        deadline: float,
+    ) -> int | None:
+        """Replace the scenario by a smaller one that ends in the same way. Return its place, or None without one."""
+        for place, scenario, seed in candidates:
+            if (scenario, seed) in tried:
+                continue
+            found.is_out_of_time = self.seconds >= deadline
+            if found.runs >= MOST_RUNS or found.is_out_of_time:
+                return None
+            tried.add((scenario, seed))
+            found.runs += 1
+            outcome = self._run(scenario, seed)
+            self.progress(self)
+            if outcome.is_like(found.first) and _size(outcome) < _size(found.outcome):
+                found.outcome = outcome
+                return place
+        return None
+
+
+def _candidates(outcome: Outcome, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
+    """Yield smaller scenarios, each with its place in their order and with a seed.
+
+    The scenario without waits comes first. The others begin at `start`, because the earlier ones have just failed to
+    shrink a similar scenario.
+    """
+    if any(step.awaits_a_state for step in outcome.scenario.steps):
+        yield start, replace(outcome.scenario, steps=outcome.timed_steps), outcome.seed
+    scenarios = list(enumerate(smaller(outcome.scenario)))
+    for place, scenario in scenarios[start:] + scenarios[:start]:
+        for seed in range(outcome.seed, outcome.seed + seeds):
+            yield place, scenario, seed
 
 
 def _size(outcome: Outcome) -> tuple[int, ...]:

@@ -34,6 +34,10 @@ class Step(NamedTuple):
     at: int = 0  # an index in the log
 
     @property
+    def awaits_a_state(self) -> bool:
+        return self.kind.startswith("await_")
+
+    @property
     def has_pause(self) -> bool:
         return bool(self.pause or self.beats or self.timeouts)
 

@@ -123,3 +123,19 @@ def test_only_slow_services_pause(cluster: Cluster, monkeypatch: pytest.MonkeyPa
     cluster.delays.pause_service(0)
     cluster.delays.pause_service(1)
     assert pauses == [delays.SLOW_SERVICE]
+
+
+@pytest.mark.parametrize("end", ["release", "lose", "close"])
+def test_held_service_stops_once_at_its_index(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: str) -> None:
+    monkeypatch.setattr(delays, "MAX_SERVICE_HOLD", 3600)
+    cluster.delays.hold_service(1, 9)
+    cluster.delays.pause_service(0, 9)
+    cluster.delays.pause_service(1, 8)
+    service = threading.Thread(target=cluster.delays.pause_service, args=(1, 9), daemon=True)
+    service.start()
+    while not cluster.delays._held:
+        service.join(0.001)
+        assert service.is_alive(), "the service was not held"
+    getattr(cluster.delays, end)()
+    service.join()
+    cluster.delays.pause_service(1, 9)

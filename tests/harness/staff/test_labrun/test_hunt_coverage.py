@@ -1,0 +1,194 @@
+"""Tests that a hunt follows the solution's timers and names, and that it reaches and reports its situations."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from conftest import REPOSITORY, Lab
+from labrun.command_line.options import Amount
+from labrun.hunt import search
+from labrun.hunt.boundaries import boundaries_of, pattern_for
+from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.generate import from_pattern
+from labrun.hunt.patterns import Pattern, patterns_of
+from labrun.hunt.phrases import requests, stored
+from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
+from labrun.hunt.search import Hunt
+from labrun.hunt.situations import Boundary
+from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
+from labrun.solution import locate
+from staff.support.paths import SOLUTIONS
+from support.fork_server import run_module
+
+SLOW_ELECTIONS = {"ELECTION_TIMEOUT = (0.4, 0.8)": "ELECTION_TIMEOUT = (1.0, 2.0)"}
+FAST_HEARTBEATS = {"HEARTBEAT = 0.12": "HEARTBEAT = 0.05"}
+OTHER_NAMES = {"RequestVote": "Elect", "AppendEntries": "Push", "InstallSnapshot": "Transfer"}
+BEGINNING = (Step("await_leader"), Step("cast"))
+
+
+def changed(folder: Path, changes: dict[str, str], part: str = "2D") -> Target:
+    """Return the reference Raft with some replacements in its source."""
+    source = (REPOSITORY / "raft/raft.py").read_text()
+    for old, new in changes.items():
+        assert old in source
+        source = source.replace(old, new)
+    (folder / "changed.py").write_text(source)
+    return Target(locate.find(str(folder / "changed.py"), REPOSITORY), part)
+
+
+def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
+    return (execute(target, from_pattern(Random(k), pattern, target.part), k) for k in range(count))
+
+
+# --- timers and names ---
+
+
+@pytest.mark.parametrize(
+    ("changes", "beat", "timeout"), [({}, 0.12, 0.8), (SLOW_ELECTIONS, 0.12, 2.0), (FAST_HEARTBEATS, 0.05, 0.8)]
+)
+def test_pauses_scale_with_the_timers(tmp_path: Path, changes: dict[str, str], beat: float, timeout: float) -> None:
+    scenario = Scenario("2A", 3, (Step("wait", beats=2), Step("wait", timeouts=2), Step("wait", pause=7)))
+    lines = execute(changed(tmp_path, changes, "2A"), scenario, 1).lines
+    pauses = [float(line.removeprefix("cfg.sleep(").removesuffix(")")) for line in lines[:3]]
+    assert pauses == [2 * beat, pytest.approx(2 * timeout, rel=0.2), 0.007]
+
+
+def test_messages_are_held_by_the_names_of_the_solution(tmp_path: Path) -> None:
+    holds = [requests(LEADER, FOLLOWER, method) for method in OTHER_NAMES]
+    lines = execute(changed(tmp_path, OTHER_NAMES), Scenario("2D", 3, (*BEGINNING, *holds)), 1).lines
+    assert [line.split('"')[1] for line in lines if "hold_requests" in line] == list(OTHER_NAMES.values())
+
+
+def test_step_waits_for_a_slow_election(tmp_path: Path) -> None:
+    outcome = execute(changed(tmp_path, SLOW_ELECTIONS, "2B"), Scenario("2B", 3, (*BEGINNING, Step("burst"))), 1)
+    assert outcome.lines[0].endswith("# wait until there is a leader\n    cfg.sleep(0.02)")
+    assert sum(step.pause for step in outcome.timed_steps) > 1000
+    assert not outcome.has_missed_a_state
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+def test_step_knows_whether_a_follower_got_an_entry(tmp_path: Path, is_held: bool) -> None:
+    holds = [requests(LEADER, FOLLOWER), requests(FOLLOWER)] if is_held else []
+    scenario = Scenario("2B", 3, (*BEGINNING, *holds, Step("burst"), stored(FOLLOWER)))
+    outcome = execute(changed(tmp_path, {}, "2B"), scenario, 1)
+    assert (outcome.message, outcome.has_missed_a_state) == ("", is_held)
+
+
+def test_long_scenario_of_a_slow_raft_ends_within_the_time_limit(tmp_path: Path) -> None:
+    scenario = Scenario("2A", 3, (Step("wait", timeouts=10),) * 10)
+    assert execute(changed(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).message == ""
+
+
+def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
+    stored_steps = [["wait", 0, 1, 1000], ["hold_requests", 0, 1, 300, 1, 2, "AppendEntries"]]
+    scenario = Scenario("2A", 3, tuple(itertools.starmap(Step, stored_steps)))
+    lines = execute(changed(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).lines
+    assert lines[:3] == ["cfg.sleep(1)", 'cfg.delays.hold_requests([0], [1], "AppendEntries")', "cfg.sleep(0.3)"]
+
+
+# --- situations ---
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("changes", [SLOW_ELECTIONS, FAST_HEARTBEATS | OTHER_NAMES], ids=["slow", "fast, renamed"])
+def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, changes: dict[str, str]) -> None:
+    target = changed(tmp_path, changes)
+    for pattern in patterns_of("2D") + boundaries_of("2D"):
+        for outcome in runs_of(target, pattern, 12):
+            assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
+            if pattern.has_reached(outcome):
+                break
+        else:
+            pytest.fail(f"never reached: {pattern.situation}")
+
+
+def test_pattern_that_misses_its_situation_is_repeated_at_once() -> None:
+    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), "2A", text=str(ms)) for ms in (1, 2)]
+    rounds = Rounds(Random(1), "2A", patterns, plain_rounds=1)
+    for _ in range(1 + FIRST_TRIES):
+        scenario = rounds.draw()
+        is_missed = scenario.steps[-1].pause == 2
+        rounds.note(Outcome(scenario, 0, False, situations=[Boundary("applier", 0)], has_missed_a_state=is_missed))
+    assert rounds.tries == {"1": Tries(1, is_reached=True), "2": Tries(FIRST_TRIES, is_reached=False)}
+
+
+def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
+    """This Raft ignores Snapshot, which only the lab's tests notice."""
+    lab.variant("    def Snapshot(self, index, snapshot):\n        pass\n")
+    done = run_module("pytest", "-m", "2D", "--hunt", "12x", "--raft", "raft.py", "--seed", 1, cwd=lab.pytester.path)
+    pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
+        [
+            r"  pauses scaled to heartbeats every 120 ms and election timeouts of up to about 0\.\d s",
+            r"  reached \d+ of \d+ situations; hunt longer to try \d+ more",
+            r"  never reached in \d scenarios?: .*snapshot",
+            r".* 1 passed",
+        ]
+    )
+
+
+# --- mistakes at the boundaries of snapshots ---
+
+PUT = "self.applyCh.put(ApplyMsg(SnapshotValid=True, Snapshot=args.Data, SnapshotIndex=index))"
+MISTAKES = [
+    (Boundary("log end", -1), "if index > self.lastIndex() or", "if index > self.lastIndex() + 1 or"),
+    (Boundary("log end", 1, conflicts=True), " or self.term(index) != term:", ":"),
+    (Boundary("PrevLogIndex", -1), "self.lastIncludedIndex - prev :]", "self.lastIncludedIndex - prev - 1 :]"),
+    (Boundary("PrevLogIndex", 1, conflicts=True), "reply.XIndex - 1 > self.lastIncludedIndex", "reply.XIndex > 1"),
+    (
+        Boundary("nextIndex", 0, is_installed=True),
+        "[peer] <= self.lastIncludedIndex",
+        "[peer] < self.lastIncludedIndex",
+    ),
+    (Boundary("applier", 1), "if index <= self.commitIndex:", "if index < self.lastIncludedIndex:"),
+    (
+        Boundary("lagging applier", 0, is_busy=True),
+        "self.snapshotToApply = ApplyMsg(",
+        f"self.lastApplied = index; {PUT}; ApplyMsg(",
+    ),
+]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("boundary", "right", "wrong"), MISTAKES, ids=[f"{b.position} {b.offset}" for b, *_ in MISTAKES]
+)
+def test_boundary_shows_a_mistake(tmp_path: Path, boundary: Boundary, right: str, wrong: str) -> None:
+    assert any(outcome.kind for outcome in runs_of(changed(tmp_path, {right: wrong}), pattern_for(boundary), 20))
+
+
+def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(search, "MOST_RUNS", 0)
+    right = "self.currentTerm = term\n            self.votedFor = None\n            self.persist()"
+    wrong = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
+    hunt = Hunt(changed(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))
+    (pattern,) = (pattern for pattern in patterns_of("2C") if pattern.steps.__name__ == "forgotten_term")
+    forgets = next(run for run in runs_of(hunt.target, pattern, 30) if run.kind == ("paper", "older term"))
+    hunt.try_scenario(forgets.scenario, forgets.seed)
+    found = hunt.run()
+    assert found is not None
+    assert (found.outcome.kind, found.origin) == (("paper", "two votes"), forgets.message)
+
+
+# --- shrinking ---
+
+
+@pytest.mark.parametrize(("amount", "end"), [(Amount(seconds=60), 65), (Amount(scenarios=100), 89)])
+def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount, end: int) -> None:
+    """Each run takes a second, and only the scenario that ends after 59 s fails."""
+    runs = []
+
+    def run(target: Target, scenario: Scenario, seed: int) -> Outcome:
+        runs.append(scenario)
+        long = Scenario("2A", 3, tuple(Step("cut", target) for target in range(30)))
+        return Outcome(long, seed, False, kind=("lab", "failed") if len(runs) == 59 else None)
+
+    monkeypatch.setattr(search, "execute", run)
+    monkeypatch.setattr(Hunt, "seconds", property(lambda hunt: len(runs)))
+    found = Hunt(Target(locate.find(str(SOLUTIONS / "plain/unchanged.py"), REPOSITORY), "2A"), 1, amount).run()
+    assert found is not None
+    assert (len(runs), found.is_out_of_time) == (end, True)
