@@ -71,7 +71,7 @@ def _facts(run: TrialRun, trial: TrialIndex, error: BaseException | None) -> tup
     recording = run.recording
     if not run.is_repeatable:
         return [], ["no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"]
-    if recording is None or trial.evidence.journal.dropped or not has_facts(error):
+    if recording is None or not has_facts(error):
         return [], []
     try:
         if recording.error is not None:

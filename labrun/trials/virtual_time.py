@@ -18,10 +18,12 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun import HOME, LAB
+from labrun.lab_files import REFERENCE_SERVICE_FILES
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts
 from labrun.trials.simulated_world import (
@@ -60,7 +62,7 @@ if TYPE_CHECKING:
 __tracebackhide__ = True
 
 
-MAX_RECORDED_EVENTS = 400_000  # of the scheduler. Recording the changes during so many takes up to about 4 s
+MAX_RECORDED_EVENTS = 200_000  # of the scheduler. Recording and examining their changes takes up to about 5 s
 
 
 class Length(NamedTuple):
@@ -107,17 +109,20 @@ class VirtualTrial(WorldTrial):
         from labrun.trials.trial_recorder import TrialRecorder  # takes time, and passing trials do without
 
         self.keep_journal = True
-        self._recorder = recorder = TrialRecorder(Watched(self.solution, self.file, self.service), *self.window)
+        self._recorder = recorder = TrialRecorder(self._is_recorded, *self.window)
         try:
             yield
         finally:
             self.recording, self._recorder = recorder.finish(sys.exception()), None
 
+    def _is_recorded(self, path: str) -> bool:
+        """Whether a file belongs to the solution, or to the reference service, on which a service may be based."""
+        return Watched(self.solution, self.file, self.service)(path) or Path(path) in REFERENCE_SERVICE_FILES
+
     def record_changes(self, test: LabTest, failure: Exception | None) -> None:
         if self.recording is not None:
             return
-        floods = self.journal is not None and self.journal.dropped
-        if floods or not has_facts(failure):
+        if not has_facts(failure):
             super().record_changes(test, failure)
         else:
             self._repeat(test, failure, window=self._window_that_matters(), sim_check=False)
@@ -127,6 +132,8 @@ class VirtualTrial(WorldTrial):
         if self._length.events <= MAX_RECORDED_EVENTS:
             return Window()
         seconds = self._length.seconds * MAX_RECORDED_EVENTS / self._length.events
+        if self.journal is not None and self.journal.dropped:  # a flood of messages: its beginning says most
+            return Window(0.0, min(seconds, self.journal.events[0].time) or seconds)
         until = self.rules.broken[0].time if self.rules and self.rules.broken else None
         return Window(max(0.0, (until or self._length.seconds) - seconds), until)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from labwatch import journal as j
 from labwatch.facts.fact import Fact
 from labwatch.facts.lost_state import Variables, last_save
-from labwatch.facts.state_index import StateIndex, is_constant
+from labwatch.facts.state_index import StateIndex, describe_request, is_constant, is_opaque
 from labwatch.state.recording import Change, Owner, Put
 from labwatch.state.values import Object, Value, value_text
 
@@ -25,14 +25,32 @@ def wrong_order(state: StateIndex, variables: Variables) -> Iterator[Fact]:
             return
 
 
-def rejected_order(state: StateIndex, variables: Variables) -> Iterator[Fact]:
-    """After lab 2's service has found a wrong result: the last entry that did not follow a snapshot or a start."""
-    evidence = state.trial.evidence
-    if state.failure and state.failure.background and evidence.failure == "wrong result" and not evidence.service:
-        entries = ((before, put, index) for before, put, index in _puts(state) if not put.is_snapshot)
-        gaps = [(before, put) for before, put, index in entries if index - 1 != (before.index if before else 0)]
-        for before, put in gaps[-1:]:
-            yield from _both_puts(state, variables, before, put)
+def rejected_message(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """The message that lab 2's service has just rejected: a snapshot, or an entry after a snapshot or a restart."""
+    evidence, failure = state.trial.evidence, state.failure
+    if not (failure and failure.background and evidence.failure == "wrong result") or evidence.service:
+        return
+    events = (e for e in reversed(state.events.values()) if isinstance(e, j.Applied | j.AppliedSnapshot))
+    event = next((event for event in events if event.number < failure.number), None)
+    for before, put, index in reversed(list(_puts(state))) if event else ():
+        if event and (put.owner, index, put.is_snapshot) == _message_of(state, event):
+            yield from _snapshot(state, put) if put.is_snapshot else _both_puts(state, variables, before, put)
+            return
+
+
+def _snapshot(state: StateIndex, put: Put) -> Iterator[Fact]:
+    """The put of a snapshot, the fields that it was made from, and where the snapshot's data went when it arrived."""
+    yield _describe(put)
+    read = [variable for line in put.origin.stack[:1] for variable in state.code.variables_read(line)]
+    steps = [s for s in state.steps if s.owner == put.owner and s.handling and s.handling.kind == "install"]
+    received = [change for step in steps for change in step.changes if change.time <= put.origin.time]
+    yield from state.facts([change for change in received if isinstance(change.new, bytes | Object)][-2:])
+    changes = state.last_changes(put.owner, read, put.origin.time)
+    yield from state.facts(change for change in changes if not is_opaque(change.new))
+
+
+def _message_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> tuple[Owner, int, bool]:
+    return state.raft_of(event), event.index, isinstance(event, j.AppliedSnapshot)
 
 
 def _puts(state: StateIndex) -> Iterator[tuple[Put | None, Put, int]]:
@@ -68,9 +86,28 @@ def different_commands(state: StateIndex, variables: Variables) -> Iterator[Fact
     for event in events:
         owner = state.raft_of(event)
         log = state.between(owner, [variables["log"]], 0.0, event.time)
-        yield from state.facts([change for change in log if _contains(change.new, event.command)][-1:] + log[-1:])
+        added = [change for change in log if _contains(change.new, event.command)][-1:] or log[-1:]
         commits = state.between(owner, [variables["commit"]], 0.0, event.time)
-        yield from state.facts([change for change in commits if _passes(change, event.index)][-1:])
+        yield from state.facts(added + [change for change in commits if _passes(change, event.index)][-1:])
+        # A snapshot moves all entries in the list. Otherwise the leader's requests should have replaced the entry.
+        moved = state.between(owner, [variables["base"]], added[0].time if added else 0.0, event.time)
+        steps = [step for step in state.steps if moved and moved[-1] in step.changes]
+        yield from state.facts(moved[-1:] + [change for step in steps for change in step.of(variables["log"])][:1])
+        yield from () if moved else _last_look_at_log(state, variables, event)
+
+
+def _last_look_at_log(state: StateIndex, variables: Variables, event: j.Applied) -> Iterator[Fact]:
+    """How a follower dealt with the last request that concerned an entry which it then applied."""
+    received = state.trial.received("append")
+    calls = [call for call, began in received if began.server == event.server and began.number < event.number]
+    calls = [call for call in calls if call.answer.success and call.last >= event.index and call.term == calls[-1].term]
+    for call in [call for call in calls if (call.previous or 0) < event.index][:1] or calls[:1]:
+        decisions = state.decisions_in_handler(call)
+        log = variables["log"][:1]
+        looks = [d for d in decisions if any(read[:1] == log for read in state.code.variables_read(d.line))]
+        for decision in [decision for decision in looks if decision.outcome][:1] or looks[-1:]:
+            yield state.decided(decision, f"accepted {describe_request(call)}; ")
+        yield from state.facts(c for step in state.steps if step.handling is call for c in step.of(variables["log"]))
 
 
 def _contains(value: Value, command: object) -> bool:
@@ -88,7 +125,7 @@ def _passes(change: Change, index: int) -> bool:
 
 def put_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> Iterator[Fact]:
     """The put of the message that an event reports."""
-    wanted = state.raft_of(event), event.index, isinstance(event, j.AppliedSnapshot)
+    wanted = _message_of(state, event)
     puts = [put for put in state.recording.puts if (put.owner, put.index, put.is_snapshot) == wanted]
     return map(_describe, [put for put in puts if put.origin.event <= event.number][-1:])
 

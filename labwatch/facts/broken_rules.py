@@ -11,15 +11,15 @@ from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
 from labwatch.facts.lost_state import Variables, last_save
 from labwatch.facts.paper_variables import Name
-from labwatch.facts.state_index import StateIndex, describe_request, is_constant, variable_of
+from labwatch.facts.state_index import StateIndex, is_constant, variable_of
 from labwatch.raft_rules import Broken
-from labwatch.state.recording import Change, Owner
+from labwatch.state.recording import Owner
 from labwatch.views.trial_index import Call
 
 SUBJECTS: dict[str, tuple[Name, ...]] = {
     "two votes": ("vote",),
     "vote not saved": ("vote",),
-    "vote for an older log": ("log", "vote"),
+    "vote for an older log": ("vote", "log"),
     "two leaders": ("role", "term"),
     "leader without a majority": ("role",),
     "leads an old term": ("term", "role"),
@@ -47,8 +47,12 @@ def changes_behind_rule(state: StateIndex, variables: Variables) -> Iterator[Fac
     subjects = subjects or [variables[name] for name in ("term", "role", "commit")]
 
     last = state.last_changes(second.owner, subjects, second.time)
-    yield from state.facts(last)
-    yield from second.reasons(last[:1])
+    yield from second.put()
+    if last and last[0].time < first.time and second.is_sending and first.owner != second.owner:
+        yield from state.facts(last[:1])
+        yield from islice(state.unchanged(second.owner, subjects[0], first.time, second.time), 1)
+    yield from (fact for change in last[:1] for fact in state.with_reason(change))
+    yield from state.facts(change for change in last[1:] if not is_constant(change))
     if broken.rule.endswith("not saved"):
         yield from last_save(state, second.owner, second.time)
     yield from state.facts(state.last_changes(first.owner, subjects[:1], first.time))
@@ -59,7 +63,7 @@ def changes_behind_rule(state: StateIndex, variables: Variables) -> Iterator[Fac
         for change in state.between(owner, subjects[:1], first.time, second.time)
     ]
     yield from state.facts(between[:1] + between[:-4:-1])
-    yield from first.reasons([])
+    yield from first.put()
     yield from state.facts(c for c in state.last_changes(first.owner, subjects[1:], first.time) if not is_constant(c))
 
 
@@ -77,6 +81,7 @@ class _Action:
         self._call: Call | None = None
         self.owner: Owner | None = state.raft_of(event) if isinstance(event, j.OfServer) else None
         self.time = event.time if event else 0.0
+        self.is_sending = isinstance(event, j.Sent)
         if isinstance(event, j.Began | j.Ended | j.Delivered):
             self._call = call = state.trial.calls.get(event.call)
             if call and call.began:
@@ -87,15 +92,6 @@ class _Action:
         changes = (c for step in self._state.steps if self._call and step.handling is self._call for c in step.changes)
         return list(dict.fromkeys(variable_of(change) for change in changes if type(change.new) is not float))
 
-    def reasons(self, changes: list[Change]) -> Iterator[Fact]:
-        """The put of a message, or the last decision before the first of these changes."""
+    def put(self) -> Iterator[Fact]:
         if isinstance(self._event, j.Applied | j.AppliedSnapshot):
             yield from put_of(self._state, self._event)
-        for change in changes:
-            position, decisions = self._state.position[change], self._state.decisions[change.owner]
-            mine = [d for d in decisions if d.ident == change.origin.ident and d.changes <= position]
-            guards = {at[:2] for line in change.origin.stack for at, _ in self._state.code.guards(line)}
-            for decision in [d for d in mine[-20:] if d.line[:2] in guards and change.time - d.time < 0.01][-1:]:
-                is_handling = self._call is not None and decision in self._state.decisions_in_handler(self._call)
-                before = f"handled {describe_request(self._call)}: " if self._call and is_handling else ""
-                yield from islice(self._state.with_inputs(decision, before), 2)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
-from labwatch.facts.state_index import StateIndex, is_constant, is_first_value, is_opaque
+from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Raise
 from labwatch.state.values import Object, Value, value_text
 
@@ -43,7 +43,7 @@ def _describe_fields(state: StateIndex, raised: Raise, used: Sequence[Variable])
     else:  # Make has not returned yet
         this = raised.variables[0].get("self")
         fields = this.fields if isinstance(this, Object) else {}
-    changed = {change.field for change in state.recording.changes if not is_first_value(change)}
+    changed = {change.field for change in state.recording.changes if not change.is_initial}
     first = {variable[0] for variable in used}
     return _describe(sorted(fields.items(), key=lambda field: (field[0] not in first, field[0] not in changed)))
 

@@ -18,7 +18,7 @@ class Fact:
     """Something that an owner did. `stack` has the solution's lines, innermost first."""
 
     time: float
-    owner: Owner | None
+    owner: Owner | str | None  # a clerk is named after its client, as in the failure's message
     text: str
     stack: Sequence[Line] = ()
     position: float = math.inf  # among the recorded changes, which orders facts of the same time
@@ -32,10 +32,13 @@ class Fact:
 
 
 def describe_change(change: Change) -> str:
-    if change.old is ABSENT and len(change.path) == 1:
-        when = "at the restart" if change.owner.incarnation > 1 else "at the start"
-        return f"{path_text(change.path)} = {value_text(change.new)}{f' {when}' if change.origin.stack else ''}"
-    return str(change)
+    is_first = change.old is ABSENT and len(change.path) == 1
+    text = f"{path_text(change.path)} = {value_text(change.new)}" if is_first else str(change)
+    if change.is_initial and change.origin.stack:
+        text += " at the restart" if change.owner.incarnation > 1 else " at the start"
+    elif is_first and not change.is_initial:
+        text += ", a new field"  # whose name may be misspelt
+    return text
 
 
 def _place(stack: Sequence[Line]) -> str:

@@ -4,30 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from itertools import islice
 
 from labwatch import journal as j
 from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
-from labwatch.facts.state_index import StateIndex, Step, concerns, is_first_value
+from labwatch.facts.state_index import StateIndex, Step, concerns
 from labwatch.state.recording import Alias, Change, Owner
-from labwatch.state.values import Path, path_text
+from labwatch.state.values import ABSENT, Path, path_text
 
 Variables = Mapping[Name, Variable]
 
+MAKING_TIME = 0.002  # s from the last change in Make to its return
 SAVING_TIME = 0.05  # s after a change in which a crash may rightly lose it, because nothing depends on it yet
 
 
 def shared_objects(state: StateIndex) -> Iterator[Fact]:
-    """The first list, dict or set that two fields or two servers had in common, and that was changed meanwhile."""
+    """The first object that two fields, two servers or two items of a list had in common, and that was then changed."""
     for alias in state.recording.aliases:
         (one, path), (other, other_path) = alias.first, alias.second
-        if all(isinstance(step, str) for step in (*path, *other_path)) and _was_changed(state, alias):
+        are_fields = all(isinstance(step, str) for step in (*path, *other_path))
+        if (are_fields or path[:-1] == other_path[:-1]) and _was_changed(state, alias):
             text = f"{path_text(path)} and {path_text(other_path)} are one object"
             if one != other:
                 text = f"{path_text(other_path)} is the same object as {path_text(path)} of {one}"
-                text += "" if alias.origin.stack else ", because it is an attribute of the class"
-            yield Fact.at(alias.origin, other, text)
+            yield Fact.at(alias.origin, other, text + ", an attribute of the class" * alias.is_of_class)
             return
 
 
@@ -37,7 +39,7 @@ def _was_changed(state: StateIndex, alias: Alias) -> bool:
         {c.origin for c in state.changes[owner] if c.path[: len(path)] == path and not _replaces(c, path)}
         for owner, path in (alias.first, alias.second)
     )
-    return any(alias.origin.time <= origin.time <= state.end for origin in (one & other) - {alias.origin})
+    return any(alias.origin.time <= origin.time for origin in (one & other) - {alias.origin})
 
 
 def _replaces(change: Change, path: Path) -> bool:
@@ -90,7 +92,7 @@ def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
         if crash is None or not state.changes.get(old) or changes[0].time > state.end:
             continue
         for variable in (variables["term"], variables["log"], variables["vote"], variables["base"]):
-            first = next((c for c in changes if is_first_value(c) and concerns(c, variable)), None)
+            first = next((c for c in reversed(changes) if c.is_initial and concerns(c, variable)), None)
             last = next(iter(state.last_changes(old, [variable], crash)), None)
             if first is None or last is None or last.time > crash - SAVING_TIME:
                 continue
@@ -99,6 +101,9 @@ def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
             ):
                 yield from state.facts([last, first])
                 yield from last_save(state, old, crash)
+                if first.old is ABSENT:  # nothing has replaced the constructor's value
+                    made = max(change.time for change in changes if change.is_initial) + MAKING_TIME
+                    yield from islice(state.unchanged(owner, variable, first.time, made), 1)
                 return
 
 

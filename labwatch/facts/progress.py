@@ -63,7 +63,10 @@ class Progress:
         leaders = [server for time, server in sorted(said) if time >= self._since]
         elections = (requests for requests in trial.elections.values() if requests[0] in votes)
         settled = self._state.end - SETTLING_TIME
-        if leaders:  # it sends nothing
+        if leaders and len(self._connected) <= majority:
+            for change in self._state.last_changes(self._connected[leaders[-1]], [self._variables["role"]]):
+                yield from self._state.with_reason(change)
+        elif leaders:  # it sends nothing
             yield from self._stuck_before(self._connected[leaders[-1]], "AppendEntries", "role")
         elif not votes:
             yield from self._stuck(max(self._connected.values(), key=self._last_activity), "term", "timer", "role")
@@ -100,10 +103,11 @@ class Progress:
                 text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
                 since = call.began.time if call.began else time
                 yield Fact(since, candidate, text)
-                sending = self._trial.source.calls("AppendEntries")
-                yield from islice(self._state.stalled(self._state.raft_of(call.sent), sending, since + 0.01, time), 1)
-            decisions = [d for d in self._state.decisions[candidate] if d.ident == began.origin.ident]
-            yield from map(self._state.decided, [d for d in decisions if d.changes <= self._state.position[began]][-1:])
+                leader, sending = self._state.raft_of(call.sent), self._trial.source.calls("AppendEntries")
+                deposed = self._state.between(leader, [self._variables["role"]], since, time)
+                until = deposed[0].time - 0.001 if deposed else time
+                yield from islice(self._state.stalled(leader, sending, since + 0.01, until), 1)
+            yield from map(self._state.decided, filter(None, [self._state.decision_behind(began)]))
 
     # --- replication ---
 
@@ -130,7 +134,7 @@ class Progress:
             if max(indices, default=0) < wanted:
                 yield from self._not_applied(owner, wanted)
                 return
-        if not taken:
+        if not any(took.time >= self._since for took in trial.accepted):
             yield from self._refused_start(leader)
 
     def _follower_lags(self, leader: Owner, follower: Owner, call: Call) -> Iterator[Fact]:
@@ -164,8 +168,8 @@ class Progress:
 
     def _refused_start(self, leader: Owner) -> Iterator[Fact]:
         decisions = [d for d in self._state.decisions[leader] if d.line.function == "Start" and d.time >= self._since]
-        for decision in decisions[-1:]:
-            yield from self._state.with_inputs(decision, "refused a command: ")
+        for decision in [d for d in decisions[-1:] if d.outcome and self._state.code.leaves(d.line)]:
+            yield from self._state.with_inputs(decision)
 
     # --- parts ---
 
@@ -175,7 +179,7 @@ class Progress:
         decisions = self._state.decisions_in_handler(call)
         leaving = [d for d in decisions if d.outcome and self._state.code.leaves(d.line)]
         for decision in (leaving or decisions)[-1:]:
-            yield from self._state.with_inputs(decision, f"{verb} {describe_request(call)}: ")
+            yield from self._state.with_inputs(decision, f"{verb} {describe_request(call)}; ")
 
     def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:
         changes = self._state.last_changes(owner, [self._variables[name] for name in names], until)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
-from labwatch.facts.applying import different_commands, rejected_order, wrong_order
+from labwatch.facts.applying import different_commands, rejected_message, wrong_order
 from labwatch.facts.broken_rules import changes_behind_rule
 from labwatch.facts.exceptions import state_at_exception
 from labwatch.facts.fact import Fact, as_lines
@@ -24,13 +24,13 @@ def choose_facts(recording: Recording, trial: TrialIndex) -> list[str]:
     """Return at most six lines, in the order of time."""
     state = StateIndex(recording, trial)
     shared = list(shared_objects(state))
-    if recording.raised is not None:
+    if recording.raised is not None or trial.evidence.journal.dropped:  # the other choices need all events
         return as_lines(chain(shared, state_at_exception(state)))
     variables = find_variables(state)
     lost = _first(removed_entries(state, variables), lost_in_restart(state, variables))
-    choices = changes_behind_rule, wrong_order, different_commands, rejected_order
+    choices = changes_behind_rule, wrong_order, different_commands, rejected_message
     unsafe = _first(*(choose(state, variables) for choose in choices))
-    return as_lines(chain(shared, lost, unsafe or _facts_of_failure(state, variables)))
+    return as_lines(chain(shared, lost + unsafe or _facts_of_failure(state, variables)))
 
 
 def _facts_of_failure(state: StateIndex, variables: Variables) -> Iterator[Fact]:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import islice
 
+from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
 from labwatch.facts.fact import Fact
 from labwatch.facts.progress import LAST_PHASE
-from labwatch.facts.state_index import StateIndex, is_first_value, is_opaque
+from labwatch.facts.state_index import StateIndex, is_constant
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
-from labwatch.views.service_index import CLOCK_SKEW, ServiceIndex
+from labwatch.views.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.views.trial_index import ServiceEvidence
 from raft._harness.differences import short_repr
 
@@ -40,31 +42,33 @@ def _wrong_result(state: StateIndex, service: ServiceIndex) -> Iterator[Fact]:
         for operation in ([o for o in finished if o.key in wrong] or finished)[-1:]:
             yield from _follow(state, service, operation)
         return
-    get, write, _ = contradiction
-    effects = list(_effects(state, answer.server, write, get.returned))
-    yield from effects[-3:]
-    if contradiction.kind == "missing" and effects and LOST not in effects[-1].text:  # only the Get lacks the value
+    get, write, kind = contradiction
+    effects = list(_effects(state, answer.server, write, get.returned)) if kind != "replaced" else []
+    yield from effects[-2:]
+    if kind == "missing" and effects and LOST not in effects[-1].text:  # only the Get lacks the value
         yield from _follow(state, service, get)
-    yield from _follow(state, service, write, answer.server)
-    yield from _follow(state, service, get)
+    elif kind != "missing" or not effects:
+        yield from _follow(state, service, service.lost_write(contradiction) or write, answer.server)
+    if kind == "missing" and not effects and not service.entries(get):
+        yield from _follow(state, service, get)
 
 
 def _effects(state: StateIndex, server: int, write: Operation, until: float) -> Iterator[Fact]:
     """The changes after which a server's value for the key contained the write's value more or less often."""
     counts: dict[str, int] = {}  # by field
-    for change in state.recording.changes_until(until):
-        if change.owner[:2] == ("service", server) and write.value and change.time >= write.called:
+    changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
+    # A constructor begins with an empty table, also if it then restores the data.
+    restored = {(c.owner, c.field): c for c in changes if c.is_initial and _value_for(c, write.key) is not None}
+    for change in (c for c in changes if not c.is_initial or c in restored.values()):
+        if write.value and change.time >= write.called:
             text = _value_for(change, write.key)
             if text is not None and (count := text.count(write.value)) != counts.get(change.field, 0):
                 counts[change.field] = count
                 path = change.path if Key(write.key) in change.path else (*change.path, Key(write.key))
                 value = value_text(write.value) + (f" {count} times" if count > 1 else "")
-                restart = " after the restart" if is_first_value(change) and change.origin.stack else ""
-                yield Fact.at(
-                    change.origin,
-                    change.owner,
-                    f"{path_text(path)} {'now contains' if count else LOST} {value}{restart}",
-                )
+                restart = " after the restart" if change.is_initial and change.origin.stack else ""
+                text = f"{path_text(path)} {'now contains' if count else LOST} {value}{restart}"
+                yield from (replace(fact, text=text) for fact in state.facts([change]))
 
 
 def _value_for(change: Change, key: str) -> str | None:
@@ -84,34 +88,58 @@ def _text(value: Value) -> str:
 def _follow(
     state: StateIndex, service: ServiceIndex, operation: Operation, server: int | None = None
 ) -> Iterator[Fact]:
-    """An operation's command, its execution at a server (by default the one that took it), and its last reply."""
-    answered = [call for call in service.calls(operation) if call.ended < math.inf]
+    """An operation's command, its execution at a server (by default the one that took it), and how it ended."""
     entries = service.applied_entries(operation) or service.entries(operation) or service.unrecognised(operation)
+    last = service.answer(operation)
+    numbers = _numbers_in(last) if last else set()
+    is_regular = any(entry.committed <= operation.returned < math.inf for entry in entries)
     for entry in entries[-1:]:
         origin = state.recording.origins.get(entry.took.number)
         owner = Owner("service", entry.took.server, entry.took.incarnation)
         if origin is not None:
             text = f"passed {short_repr(entry.took.command)} to Start, index {entry.index}"
             yield Fact(origin.time, owner, text, origin.stack, state.position_at(origin.time) - 0.75)
-        yield from islice(_execution(state, entry.took.server if server is None else server, entry.index), 3)
-        if origin is not None:
+        yield from islice(_execution(state, entry.took.server if server is None else server, entry.index, numbers), 3)
+        if origin is not None and (not is_regular or operation.kind == "Get"):
             yield from map(state.decided, _later_decisions(state, owner, origin)[-1:])
-    for call in answered[-1:]:
-        clerk = Owner("clerk", call.clerk, 1)
-        if not entries:
-            owners = (owner for owner in list(state.decisions) if owner[:2] == ("service", call.server))
-            during = [d for o in owners for d in state.decisions[o] if call.sent <= d.time <= call.ended + CLOCK_SKEW]
-            handler = [d for d in during if d.line.function == call.method.rpartition(".")[2]]
-            for decision in [d for d in during if handler and d.ident == handler[-1].ident][-1:]:
-                yield from islice(state.with_inputs(decision), 2)
-        decisions = [d for d in state.decisions[clerk] if operation.called <= d.time <= operation.returned + CLOCK_SKEW]
-        yield from map(state.decided, decisions[-1:])
-        changes = [c for c in state.changes[clerk] if operation.called - CLOCK_SKEW <= c.time <= call.sent + CLOCK_SKEW]
-        yield from state.facts({change.field: change for change in changes if not is_opaque(change.new)}.values())
+    if last is not None:
+        yield from _decision_without_start(state, last) if not entries else ()
+        facts = _facts_of_clerk(state, last, with_decision=not is_regular)
+        yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
 
 
-def _execution(state: StateIndex, server: int, index: int) -> Iterator[Fact]:
-    """What a service did after it had received an entry: its changes, or the condition that kept it from the data."""
+def _decision_without_start(state: StateIndex, call: ClerkCall) -> Iterator[Fact]:
+    """The last decision of a handler of this method while the server had the request."""
+    decisions = [d for d in state.recording.decisions if d.owner[:2] == ("service", call.server)]
+    during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]
+    threads = [d.ident for d in during if d.line.function == call.method.rpartition(".")[2]]
+    for decision in [decision for decision in during if [decision.ident] == threads[-1:]][-1:]:
+        yield from islice(state.with_inputs(decision), 2)
+
+
+def _facts_of_clerk(state: StateIndex, call: ClerkCall, *, with_decision: bool) -> Iterator[Fact]:
+    """The clerk's last decision in an operation, and its last change of each field that went into a request."""
+    clerk, operation = Owner("clerk", call.clerk, 1), call.operation
+    decisions = [d for d in state.decisions[clerk] if operation.called <= d.time <= operation.returned + CLOCK_SKEW]
+    yield from map(state.decided, decisions[-1:] if with_decision else ())
+    changing, sent = (
+        {c.field for c in state.changes[clerk] if not c.is_initial},
+        {0, *_numbers_in(call)},
+    )  # 0 is not sent
+    changes = (c for c in state.changes[clerk] if c.time <= call.sent + CLOCK_SKEW and c.field in changing)
+    newest = {change.field: change for change in changes}
+    yield from state.facts(change for change in newest.values() if type(change.new) is int and change.new in sent)
+
+
+def _numbers_in(call: ClerkCall) -> set[int]:
+    return {value for value in fields_of(call.args).values() if type(value) is int}
+
+
+def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
+    """What a service did with an entry: the decision whether to execute it, and its changes.
+
+    `numbers` are those of the request. One of them is the client's key in the table of executed operations.
+    """
     receipts = [r for r in state.recording.receipts if r.owner.server == server and r.origin.time <= state.end]
     found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
     if not found:
@@ -120,16 +148,30 @@ def _execution(state: StateIndex, server: int, index: int) -> Iterator[Fact]:
     owner, origin, until = receipt.owner, receipt.origin, following[0].origin.time if following else math.inf
     changes = [c for c in state.changes[owner] if c.origin.ident == origin.ident and origin.time <= c.time < until]
     decisions = [d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until]
-    data = [change for change in changes if isinstance(change.new, str)]
-    yield from state.facts(data[:1])
-    if not data:
-        table = {line for c in state.changes[owner] if isinstance(c.new, str) for line in c.origin.stack[:2]}
-        guards = {(at[:2], needed) for line in table for at, needed in state.code.guards(line)}
-        for decision in [
-            d for d in decisions if (d.line[:2], d.outcome) not in guards and (d.line[:2], not d.outcome) in guards
-        ][:1]:
-            yield from islice(state.with_inputs(decision, f"received entry {index}: "), 2)
-    yield from state.facts(change for change in changes if len(change.path) > 1 and change not in data)
+
+    # The lines that store strings under keys execute writes. Of their conditions, those that read a field matter most.
+    stores = (c for c in state.recording.changes if c.owner.part == "service" and _is_store(c))
+    guards = {
+        (at[:2], needed)
+        for line in {at for c in stores for at in c.origin.stack[:2]}
+        for at, needed in state.code.guards(line)
+    }
+    guarding = [d for d in decisions if (d.line[:2], True) in guards or (d.line[:2], False) in guards]
+    blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
+    reading = [d for d in guarding if state.code.variables_read(d.line)]
+    stored = [change for change in changes if _is_store(change)]
+    for decision in reading[-1:] if stored else blocking[:1] or guarding[-1:]:
+        yield state.decided(decision, f"received entry {index}; ")
+        inputs = state.between(owner, state.code.variables_read(decision.line), 0.0, decision.time)
+        inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
+        yield from state.facts(
+            [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)][-1:]
+        )
+    yield from state.facts(stored[:1] or (change for change in changes if len(change.path) > 1))
+
+
+def _is_store(change: Change) -> bool:
+    return isinstance(change.new, str) and any(isinstance(step, Key) for step in change.path)
 
 
 def _later_decisions(state: StateIndex, owner: Owner, origin: Origin) -> list[Decision]:

@@ -8,6 +8,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 
 from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
@@ -87,11 +88,11 @@ class StateIndex:
 
     @functools.cached_property
     def steps(self) -> list[Step]:
-        """The steps of all Rafts, in order, without their first values."""
+        """The steps of all Rafts, in order, without those of Make."""
         steps: list[Step] = []
         last: dict[Owner, Step] = {}
         for change in self.recording.changes:
-            if change.owner.part != "raft" or is_first_value(change):
+            if change.owner.part != "raft" or change.is_initial:
                 continue
             step, calls = last.get(change.owner), self._calls_of(change)
             if step is None or (step.handling, step.answered) != calls or not _is_right_after(step.changes[-1], change):
@@ -181,6 +182,22 @@ class StateIndex:
 
     # --- decisions ---
 
+    def decision_behind(self, change: Change) -> Decision | None:
+        """The last decision that let a thread get to the line of a change, or to one of its callers."""
+        guards = {at[:2] for line in change.origin.stack for at, _ in self.code.guards(line)}
+        decisions = self.decisions[change.owner]
+        first = bisect_right(decisions, change.time - MAX_STEP, key=lambda decision: decision.time)
+        last = bisect_right(decisions, self.position[change], key=lambda decision: decision.changes)
+        own = (d for d in reversed(decisions[first:last]) if d.ident == change.origin.ident)
+        return next((decision for decision in own if decision.line[:2] in guards), None)
+
+    def with_reason(self, change: Change) -> Iterator[Fact]:
+        """A change, the decision behind it, and the newest change that went into this decision."""
+        yield from self.facts([change])
+        if decision := self.decision_behind(change):
+            handled = next((step.handling for step in self.steps if change in step.changes), None)
+            yield from islice(self.with_inputs(decision, f"got {describe_request(handled)}; " if handled else ""), 2)
+
     def decisions_in_handler(self, call: Call) -> list[Decision]:
         origin = self.recording.origins.get(call.began.number) if call.began else None
         if call.began is None or origin is None:
@@ -234,10 +251,6 @@ def describe_request(call: Call) -> str:
     return f"{call.sent.request.method.rpartition('.')[2]}({', '.join(fields)}) of server {call.sent.server}"
 
 
-def is_first_value(change: Change) -> bool:
-    return change.old is ABSENT and len(change.path) == 1
-
-
 def is_opaque(value: Value) -> bool:
     """Whether a value is a lock or the like, or a list of them. A member of an enum is not."""
     if isinstance(value, tuple):
@@ -246,8 +259,8 @@ def is_opaque(value: Value) -> bool:
 
 
 def is_constant(change: Change) -> bool:
-    """Whether a change only gives a field its first value, in a server's first instance."""
-    return is_first_value(change) and (change.owner.incarnation == 1 or is_opaque(change.new) or change.field == "me")
+    """Whether a change only gives a field its first value, and not one from before a crash."""
+    return change.is_initial and (change.owner.incarnation == 1 or is_opaque(change.new) or change.field == "me")
 
 
 def _attributes_in_a_row(change: Change) -> int:

@@ -64,6 +64,14 @@ class Inspector:
                 continue
         return found | cls.dict_of(value)
 
+    def has_method(self, value: object, name: str) -> bool:
+        return name in self._class_of(value).names
+
+    def is_of_class(self, value: object, name: str) -> bool:
+        """Whether one of an object's `attributes` is inherited."""
+        cls = self._class_of(value)
+        return name in cls.shared and name not in cls.dict_of(value)
+
     def leaf(self, value: Any) -> Value:
         """Copy a value without its contents."""
         cls = self._class_of(value)
@@ -131,6 +139,7 @@ class _Class:
         own = [names for names, module in zip(namespaces, modules, strict=True) if is_own(module)]
 
         self.name: str = type.__dict__["__name__"].__get__(cls)
+        self.names = {name for names in own for name in names}
         self.is_enum = any(base is Enum for base in bases)
         self.container: Any = next((known for base in bases for known in _CONTAINERS if base is known), None)
         self.shared = {

@@ -35,6 +35,7 @@ VARIABLE_DEPTH = 3  # of the copies of local variables
 
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
 _EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
+_METHODS: dict[Part, str] = {"raft": "GetState", "service": "Kill", "clerk": "Append"}
 
 F = TypeVar("F", bound=Callable[..., None])
 
@@ -70,10 +71,8 @@ class Recorder:
         self._running: dict[Owner, object] = {}  # the objects of those that have not crashed
         self._is_on = since <= 0
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
-        # While an object is made, it is not known yet. So the last write to each attribute of any object is kept.
-        self._making = 0
-        self._first_writes: dict[tuple[int, str], tuple[Line, ...]] = {}
-        self._stack: tuple[Line, ...] | None = None  # replaces the running thread's, for a field's first value
+        self._making: list[tuple[Owner, int]] = []  # with their threads; in lab 3, a service and then its Raft
+        self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._aliases: dict[tuple[Place, Place], Alias] = {}
 
     def start(self, clock: Callable[[], float], thread: Callable[[], tuple[str, int]]) -> j.Journal:
@@ -98,16 +97,13 @@ class Recorder:
             owner = Owner(part, server, self._starts[part, server])
             if part == "raft":
                 self._follow_channel(owner, arguments[3])
-            self._making += 1
+            self._making.append(making := (owner, self._thread()[1]))
             try:
-                made = self._running[owner] = make(*arguments)
-                if self._is_on:
-                    self._follow(owner, made)
+                made = make(*arguments)
+                self._follow(owner, made)
                 return made
             finally:
-                self._making -= 1
-                if not self._making:
-                    self._first_writes.clear()
+                self._making.remove(making)
 
         return make_and_follow
 
@@ -123,14 +119,25 @@ class Recorder:
     # --- beginning and ending ---
 
     @_guarded
+    def _follow_if_made(self, target: object, name: str) -> None:
+        """Follow a server from the first assignment in its constructor. It is recognised by one of its methods."""
+        owner, thread = self._making[-1]
+        is_open = thread == self._thread()[1] and owner not in self._running
+        if is_open and self._inspector.has_method(target, _METHODS[owner.part]):
+            self._running[owner] = target
+            self._objects.add_root(target, owner)
+            self._wrote(target, name)
+
+    @_guarded
     def _follow(self, owner: Owner, made: object) -> None:
-        if id(made) in self._nodes:
-            return
-        root = self._objects.add_root(made, owner)
-        for name in list(self._inspector.attributes(made)):
-            self._stack = self._first_writes.get((id(made), name), ())
-            self._objects.compare_attribute(root, name)
-        self._stack = None
+        """Follow an object that has been made. Record the fields that no hook has reported, without their lines."""
+        if self._running.get(owner, made) is not made:  # Make has returned another object than the one that it built
+            self._unfollow(owner)
+        self._running[owner] = made
+        if self._is_on:
+            root, self._is_copying = self._nodes.get(id(made)) or self._objects.add_root(made, owner), True
+            self._objects.compare(root)
+            self._is_copying = False
 
     def _unfollow(self, owner: Owner) -> None:
         root = self._nodes.get(id(self._running.pop(owner)))
@@ -162,8 +169,8 @@ class Recorder:
         node = self._nodes.get(id(target))
         if node is not None:
             self._compare(node, name)
-        elif self._making:
-            self._first_writes[id(target), name] = self._origin().stack
+        elif self._making and self._is_on:
+            self._follow_if_made(target, name)
 
     def _changed(self, target: object, parts_too: bool = False) -> None:
         node = self._nodes.get(id(target))
@@ -213,7 +220,6 @@ class Recorder:
             self._origin()._replace(stack=tuple(lines)),
             len(self.recording.changes),
             tuple({name: self._copy_variable(value) for name, value in names.items()} for names in variables),
-            tuple(filter(None, map(self._aliases.get, self._objects.aliases()))),
         )
 
     def _copy_variable(self, value: object) -> Value:
@@ -252,15 +258,16 @@ class Recorder:
         messages.append(Put(owner, self._origin(), index, is_snapshot))
 
     def _on_change(self, place: Place, old: Value, new: Value, start: int | None, length: int) -> None:
-        self.recording.changes.append(Change(place[0], self._origin(), place[1], old, new, start, length))
+        (owner, path), origin = place, self._origin()
+        is_initial = self._is_copying or (owner, origin.ident) in self._making
+        self.recording.changes.append(Change(owner, origin, path, old, new, start, length, is_initial))
 
     def _on_alias(self, first: Place, second: Place) -> None:
-        self._aliases[first, second] = Alias(first, second, self._origin())
+        is_of_class = self._inspector.is_of_class(self._running[second[0]], str(second[1][0]))
+        self._aliases.setdefault((first, second), Alias(first, second, self._origin(), is_of_class))
 
     def _origin(self) -> Origin:
-        stack = self._stack
-        if stack is None:
-            stack = tuple(map(self._line, self._frames()))
+        stack = () if self._is_copying else tuple(map(self._line, self._frames()))
         return Origin(self._now(), self._journal.count, *self._thread(), stack)
 
     def _now(self) -> float:

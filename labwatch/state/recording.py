@@ -57,6 +57,7 @@ class Change:
     new: Any
     start: int | None = None
     length: int = 0  # of the list afterwards, if `start` is not None
+    is_initial: bool = False  # whether it was made before Make returned, or stands for the time before `since`
 
     @property
     def time(self) -> float:
@@ -114,11 +115,12 @@ class Decision(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Alias:
-    """A list, dict or set that two paths lead to. `origin` is where the second path came to be."""
+    """An object that two paths lead to. `origin` is where the second path came to be."""
 
     first: tuple[Owner, Path]
     second: tuple[Owner, Path]
     origin: Origin
+    is_of_class: bool  # whether the second path begins with an attribute of the class
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +131,6 @@ class Raise:
     origin: Origin
     changes: int  # how many had been recorded
     variables: tuple[dict[str, Value], ...]  # the local variables for each line of `origin.stack`
-    aliases: tuple[Alias, ...]
 
 
 @dataclass(eq=False)

@@ -6,7 +6,7 @@ is forgotten as soon as no field leads to it, so tracking keeps nothing alive: a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import compress, count
 from operator import is_, is_not
@@ -34,7 +34,7 @@ class Node:
 
 
 class TrackedObjects:
-    """`on_alias` is called with the two places of a list, dict or set that has just got its second one."""
+    """`on_alias` is called with the two places of an object that has just got its second one."""
 
     def __init__(self, inspector: Inspector, on_change: OnChange, on_alias: Callable[[Place, Place], None]) -> None:
         self.nodes: dict[int, Node] = {}  # by the id of the object
@@ -51,10 +51,6 @@ class TrackedObjects:
     def remove_root(self, node: Node) -> None:
         if self.nodes.get(id(node.target)) is node:
             self._forget(node)
-
-    def aliases(self) -> Iterator[tuple[Place, Place]]:
-        """Yield two places for each list, dict or set that has several."""
-        return self._two_places(node for node in self.nodes.values() if len(node.parents) > 1)
 
     # --- comparing ---
 
@@ -163,7 +159,8 @@ class TrackedObjects:
             if node.owner is not None or _is_inside(parent, node):
                 return inspector.leaf(value)
             node.parents.append(parent)
-            if shape != "object":
+            # Log entries are often in several lists, and rightly so.
+            if shape != "object" or parent.shape == "object" or node.parents.count(parent) > 1:
                 self._new_aliases.append(node)
             return node
         node = self.nodes[id(value)] = Node(value, shape, parents=[parent])
@@ -230,14 +227,10 @@ class TrackedObjects:
     def _report_aliases(self) -> None:
         if self._new_aliases:
             nodes, self._new_aliases = self._new_aliases, []
-            for first, second in self._two_places(nodes):
-                self._on_alias(first, second)
-
-    def _two_places(self, nodes: Iterable[Node]) -> Iterator[tuple[Place, Place]]:
-        for node in nodes:
-            is_mutable = node.shape != "object" and not issubclass(type(node.target), tuple | frozenset)
-            if is_mutable and len(node.parents) > 1 and len(places := self._places(node)) > 1:
-                yield places[0], places[-1]
+            for node in dict.fromkeys(nodes):
+                is_mutable = not issubclass(type(node.target), tuple | frozenset)
+                if is_mutable and len(node.parents) > 1 and len(places := self._places(node)) > 1:
+                    self._on_alias(places[0], places[-1])
 
 
 def _is_inside(node: Node, outer: Node) -> bool:

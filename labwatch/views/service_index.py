@@ -28,6 +28,7 @@ from labwatch.views.trial_index import ServiceEvidence, TrialIndex
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
+    from kvraft._harness.contradictions import Contradiction
     from kvraft._harness.operation import Operation
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
@@ -109,6 +110,15 @@ class ServiceIndex:
 
     def applied_entries(self, operation: Operation) -> list[Entry]:
         return sorted((entry for entry in self.entries(operation) if entry.applied), key=lambda entry: entry.index)
+
+    def lost_write(self, contradiction: Contradiction) -> Operation | None:
+        """The write whose effect the Get lacks: it added a missing value, or should have replaced a value."""
+        get, write, kind = contradiction
+        if kind == "missing":
+            return write
+        puts = (o for o in self.evidence.history if (o.kind, o.key) == ("Put", get.key))
+        between = [put for put in puts if write.returned < put.called and put.returned < get.called]
+        return between[-1] if between and kind == "replaced" else None
 
     def shows_operations(self) -> bool:
         """Whether the log shows which operations it contains, so that an operation which is not found is not there.

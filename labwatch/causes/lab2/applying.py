@@ -114,8 +114,8 @@ def _describe_gap(
     snapshots = trial.servers[server].applied_snapshots
     if overtaking := [e for e in snapshots if e.incarnation == incarnation and e.time <= time and e.index >= index]:
         return (
-            f"{said}, after a snapshot up to index {overtaking[-1].index} at {at(overtaking[-1])}: let one thread put "
-            f"snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
+            f"{said}, after a snapshot up to index {overtaking[-1].index} at {at(overtaking[-1])}{GUESS}: let one "
+            f"thread put snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
         )
     installed = [e for e in snapshots if e.incarnation < incarnation]
     if not last and installed and installed[-1].index == index - 1 and index - 1 not in covered:

@@ -359,8 +359,9 @@ def needless_elections(trial: TrialIndex) -> Iterator[str]:
     if len(pauses) >= 3 and 2 * len(pauses) >= len(candidates) and max(pauses) <= 4 * min(pauses):
         yield (
             f"{len(pauses)} times a server asked for votes although its leader was connected, in the median "
-            f"{statistics.median(pauses):.2f} s after the last AppendEntries to it{GUESS}: are election timeouts "
-            "several times longer than the time between heartbeats, and does each heartbeat reset the timer?"
+            f"{statistics.median(pauses):.2f} s after the last AppendEntries to it{GUESS}: does the leader go on "
+            "sending heartbeats, does each reset the election timer, and are election timeouts several times longer "
+            "than the time between them?"
         )
 
 

@@ -156,7 +156,7 @@ def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> I
 
 def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
     """A write returned although no server had applied it, and a later Get lacks its effect or shows it late."""
-    write = contradiction.write if contradiction.kind == "reordered" else _lost_write(service, contradiction)
+    write = contradiction.write if contradiction.kind == "reordered" else service.lost_write(contradiction)
     if write is not None and not _is_committed(service, write):
         yield from _explain_early_return(service, write)
 
@@ -197,16 +197,6 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
 
 def _followed_by(cause: str, sentence: str) -> str:
     return f"{cause}.{sentence}" if sentence and not cause.endswith("?") else cause + sentence
-
-
-def _lost_write(service: ServiceIndex, contradiction: Contradiction) -> Operation | None:
-    """The write whose effect the Get lacks: it added a missing value, or should have replaced a value."""
-    get, write, kind = contradiction
-    if kind == "missing":
-        return write
-    puts = (o for o in service.evidence.history if (o.kind, o.key) == ("Put", get.key))
-    between = [put for put in puts if write.returned < put.called and put.returned < get.called]
-    return between[-1] if kind == "replaced" else None
 
 
 def _is_committed(service: ServiceIndex, operation: Operation) -> bool:
@@ -267,13 +257,13 @@ def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
 
 def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
     """The lost write or the wrong Get looked like a repetition of another operation."""
-    for operation in filter(None, (_lost_write(service, contradiction), contradiction.get)):
+    for operation in filter(None, (service.lost_write(contradiction), contradiction.get)):
         yield from looks_repeated(service, operation)
 
 
 def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
     """A server answered the wrong Get before it had applied this Get, or the write whose effect it lacks."""
-    get, write = contradiction.get, _lost_write(service, contradiction)
+    get, write = contradiction.get, service.lost_write(contradiction)
     answer = service.answer(get)
     if answer is None:
         return
@@ -306,7 +296,7 @@ def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradict
     if answer.server in _servers_that_showed(service, write):
         yield (
             f"{get} lacks the value of {write}. The clerk had sent this Get again after its entry {entries[0].index} "
-            "was applied: does a server also return the value for a repeated Get?"
+            f"was applied{GUESS}: does a server also return the value for a repeated Get?"
             f"{see([*service.handler(get), *service.places.applying()], ' See')}"
         )
 
@@ -322,7 +312,7 @@ def _last_applied(service: ServiceIndex, server: int, time: float) -> int:
 
 def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
     """The log contains a write, and the server that answered a later Get does not show its effect."""
-    write, answer = _lost_write(service, contradiction), service.answer(contradiction.get)
+    write, answer = service.lost_write(contradiction), service.answer(contradiction.get)
     entries = service.applied_entries(write) if write else []
     if write is None or not entries or answer is None:
         return
@@ -340,8 +330,8 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
     if restored:
         executes = "" if server in by_server or server not in entry.applied else f"did server {server} execute it, "
         yield (
-            f"{said}, and {restored}: {executes}does the snapshot contain all data up to its index, and does the "
-            f"server restore it?{see(service.places.restoring(), ' See')}"
+            f"{said}, and {restored}{GUESS}: {executes}does the snapshot contain all data up to its index, and does "
+            f"the server restore it?{see(service.places.restoring(), ' See')}"
         )
     if server not in by_server and entry.took.server in by_server:
         yield (

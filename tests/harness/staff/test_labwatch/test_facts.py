@@ -64,7 +64,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "(args.LastLogTerm, args.LastLogIndex) >= (self.term(last), last)  # section 5.4.1",
         f"args.LastLogTerm >= self.term(last) and args.LastLogIndex >= last{MARK}",
         "TestRejoin2B",
-        r"refused RequestVote\(.*LastLogTerm=\d+\) of server \d: `.*` was false, with .*; upToDate is at @",
+        r"refused RequestVote\(.*LastLogTerm=\d+\) of server \d; `.*` was false, with .*; upToDate is at @",
     ),
     "a winner that does not lead": (
         "if self.votes > len(self.peers) // 2:",
@@ -102,7 +102,13 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "self.currentTerm = d.Decode(int)",
         f"self.currentTerm = d.Decode(int) - 1{MARK}",
         "TestPersist12C",
-        r"saved for the last time .*\n.*epoch = 0 at the restart  in readPersist \(@\)",
+        r"saved for the last time .*\n.*epoch = 0 at the restart .*\n.*kept epoch = 0 as it was  in readPersist \(@\)",
+    ),
+    "a snapshot without its data": (
+        "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
+        "SnapshotValid=True, Snapshot=b'?', SnapshotTerm=term, SnapshotIndex=index",
+        "TestSnapshotInit2D",
+        r"(?s)snapshotToApply: None -> ApplyMsg.* in InstallSnapshot .*put a snapshot up to index 9 on applyCh",
     ),
     "one list in two fields": (
         "            self.matchIndex = [0] * len(self.peers)\n",
@@ -120,7 +126,12 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 }
 
 
-@pytest.mark.parametrize("mistake", MISTAKES)
+SLOW = ("removed entries", "a cleared vote", "a refused vote")
+
+
+@pytest.mark.parametrize(
+    "mistake", [pytest.param(name, marks=[pytest.mark.release] * (name in SLOW)) for name in MISTAKES]
+)
 def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
     old, new, test, fact = MISTAKES[mistake]
     number = edit(raft, old, new)
@@ -207,6 +218,7 @@ def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     )
 
 
+@pytest.mark.release
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
     result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"])

@@ -23,7 +23,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording
-from labwatch.state.values import Opaque
+from labwatch.state.values import Opaque, path_text
 from raft.api import ApplyCh
 from staff.support.paths import SOLUTIONS
 
@@ -48,6 +48,9 @@ class Server:
     def __init__(self, *arguments):
         self.term, self.role, self.log, self.table = 0, Role.FOLLOWER, [Entry(0)], {{}}
         self.parts, self.seen, self.queue = [Part(self)], set(), collections.deque()
+        self.parts[0].next = 2
+
+    def GetState(self): ...
 
     def act(self):
 {body}
@@ -91,7 +94,7 @@ class Program:
         ("self.log = [Entry(0)]", []),
         ("self.log[0].term = 4", ["log[0].term: 0 -> 4"]),
         ("entry = self.log.pop()\nentry.term = 4", ["log: 1 -> 0 items, removes [0]"]),
-        ("self.parts[0].next -= 1", ["parts[0].next: 1 -> 0"]),
+        ("self.parts[0].next -= 1", ["parts[0].next: 2 -> 1"]),
         ("self.table['k'] = []\nself.table['k'] += [1]", ["table['k']: absent -> []", "table['k']: 0 -> 1 items, adds [0] = 1"]),
         ("self.table.setdefault(1, 2)\ndel self.table[1]", ["table[1]: absent -> 2", "table[1]: 2 -> absent"]),
         ("self.seen.add(7)", ["seen[7]: absent -> present"]),
@@ -111,6 +114,28 @@ def test_change_has_its_line_and_its_caller(tmp_path: Path) -> None:
     stack = [(line.function, line.number - program.first_line) for line in program.recording.changes[-1].origin.stack]
     assert stack == [("follow", 1), ("act", 2)]
     assert program.recording.changes[0].origin.line.function == "__init__"
+
+
+def test_change_inside_an_object_during_make_has_its_own_line(tmp_path: Path) -> None:
+    program = Program(tmp_path, "pass")
+    (change,) = [change for change in program.recording.changes if str(change) == "parts[0].next: 1 -> 2"]
+    assert change.is_initial
+    assert (tmp_path / "program.py").read_text().splitlines()[change.origin.line.number - 1].endswith("next = 2")
+
+
+@pytest.mark.parametrize(
+    ("body", "paths"),
+    [
+        ("self.other = self.table", ["table", "other"]),
+        ("self.table = dict.fromkeys([0, 1], Entry(1))", ["table[0]", "table[1]"]),
+        ("self.queue.extend(self.log)", []),
+    ],
+)
+def test_object_with_two_paths_is_an_alias(tmp_path: Path, body: str, paths: list[str]) -> None:
+    program = Program(tmp_path, body)
+    program.act()
+    aliases = program.recorder.finish(None).aliases
+    assert [path_text(path) for alias in aliases for _, path in (alias.first, alias.second)] == paths
 
 
 def test_replayed_changes_give_the_fields(tmp_path: Path) -> None:
