@@ -28,6 +28,8 @@ SUBJECTS: dict[str, tuple[Name, ...]] = {
     "applies too early": ("commit", "applied"),
     "installs an old snapshot": ("applied", "commit", "base"),
     "log older than its snapshot": ("log", "base"),
+    "loses acknowledged entries": ("log", "base"),
+    "applies again": ("applied", "commit"),
     "entry not saved": ("log",),
     "overwrites its log": ("log", "role"),
     "two commands": ("log",),

@@ -49,6 +49,7 @@ TYPES = {"votegranted": bool, "success": bool, "entries": list, "command": None}
 _COMPARABLE = (int, float, str, bytes, tuple, frozenset)  # comparing other defaults could run code of the solution
 
 
+Meaning = Callable[[str, str], str]  # such as meaning_of
 Key = str | int  # the name of a field, or a position in a log entry that is a tuple
 
 
@@ -59,7 +60,9 @@ class Fields:
             "entry term" and "entry command"
     """
 
-    def __init__(self, cls: type, kind: str, known: Mapping[str, Key] | None = None) -> None:
+    def __init__(
+        self, cls: type, kind: str, known: Mapping[str, Key] | None = None, meaning: Meaning = meaning_of
+    ) -> None:
         known = known or {}
         self.name = cls.__name__
         self._figure = kind
@@ -68,7 +71,8 @@ class Fields:
             f.name: f.default if issubclass(type(f.default), _COMPARABLE) else None for f in _fields(cls)
         }
         # By name in FIGURE:
-        self.keys = _named(list(map(str, self.defaults)), kind) | {n: known[n] for n in FIGURE[kind] if n in known}
+        self.keys = _named({str(key): meaning(str(key), kind) for key in self.defaults}, kind)
+        self.keys |= {n: known[n] for n in FIGURE[kind] if n in known}
         self._readers = [
             (name, key, self.defaults.get(key), TYPES.get(name, int))
             for name, key in self.keys.items()
@@ -83,7 +87,7 @@ class Fields:
             entries = str(self.keys["entries"])
             of_entries = {name: known[f"entry {name}"] for name in FIGURE["entry"] if f"entry {name}" in known}
             if entry := _class_of_entries(cls, entries) or (tuple if of_entries else None):
-                self.entry = Fields(entry, "entry", of_entries)
+                self.entry = Fields(entry, "entry", of_entries, meaning)
             self._keeping_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
         self.read = functools.lru_cache(MAX_CACHED)(self.decode)  # most messages are heartbeats, and equal
 
@@ -145,15 +149,13 @@ class Fields:
 _plain_decoder = functools.lru_cache(maxsize=64)(labgob.plain_decoder)  # each trial in virtual time has new classes
 
 
-def _named(names: list[str], kind: str) -> dict[str, Key]:
+def _named(meanings: dict[str, str], kind: str) -> dict[str, Key]:
     """Find the fields whose names tell their meaning. If several names have the same meaning, none of them counts."""
-    meanings = [meaning_of(name, kind) for name in names]
+    taken = list(meanings.values())
     found: dict[str, Key] = {
-        meaning: name
-        for name, meaning in zip(names, meanings, strict=True)
-        if meaning in FIGURE[kind] and meanings.count(meaning) == 1
+        meaning: name for name, meaning in meanings.items() if meaning in FIGURE[kind] and taken.count(meaning) == 1
     }
-    unknown = (name for name, meaning in zip(names, meanings, strict=True) if not meaning)
+    unknown = (name for name, meaning in meanings.items() if not meaning)
     if kind == "append" and any(plainly(name).endswith("term") for name in unknown):
         found.pop("term", None)  # one of the two terms may be an entry's
     return found

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from labrpc import Request
-from labwatch.message_fields.fields import Fields, Key
-from labwatch.message_fields.names import is_prevote, kind_of, meaning_of, words_of
+from labwatch.message_fields.fields import Fields, Key, Meaning
+from labwatch.message_fields.names import METHODS, is_prevote, kind_of, meaning_of, words_of
 
 
 @dataclass
@@ -25,21 +25,24 @@ class Recognised:
 class Vocabulary:
     """Finds kinds and fields by their names, and by `recognised`, which is the result of labwatch.recognition."""
 
-    def __init__(self, recognised: Mapping[str, Recognised] | None = None) -> None:
+    def __init__(self, recognised: Mapping[str, Recognised] | None = None, meaning: Meaning = meaning_of) -> None:
         self.recognised = recognised or {}  # by method
+        self._meaning = meaning
         self._args: dict[tuple[str, type], Fields] = {}
         self._replies: dict[tuple[str, type], Fields] = {}
 
     def kind_of(self, method: str) -> str:
         """The kind of a method: a value of METHODS, or "other"."""
-        return self.recognised[method].kind if method in self.recognised else kind_of(method)
+        if method in self.recognised:
+            return self.recognised[method].kind
+        return METHODS.get(self._meaning(method.rpartition(".")[2], ""), "other")
 
     def args_of(self, request: Request) -> Fields:
         """The fields of a request. Their `kind` is "other" for a RequestVote that may be a PreVote."""
         key = request.method, request.args_type
         if key not in self._args:
             known = self._known(request.method)
-            fields = self._args[key] = Fields(request.args_type, known.kind, known.args)
+            fields = self._args[key] = Fields(request.args_type, known.kind, known.args, self._meaning)
             if known.is_real_vote:
                 fields.kind = "vote"
         return self._args[key]
@@ -50,7 +53,7 @@ class Vocabulary:
         if key not in self._replies:
             known = self._known(request.method)
             kind = "other" if known.kind == "other" else f"{known.kind} reply"
-            self._replies[key] = Fields(request.reply_type, kind, known.reply)
+            self._replies[key] = Fields(request.reply_type, kind, known.reply, self._meaning)
         return self._replies[key]
 
     def has_unknown_names(self, request: Request) -> bool:
@@ -63,7 +66,7 @@ class Vocabulary:
         return any(fields.own and fields.missing for fields in (args, reply))
 
     def _known(self, method: str) -> Recognised:
-        return self.recognised.get(method) or Recognised(kind_of(method))
+        return self.recognised.get(method) or Recognised(self.kind_of(method))
 
 
 def likely_kind(request: Request) -> str:

@@ -7,8 +7,9 @@
     monitor.hints                                 # inefficient behaviour, and probable but uncertain mistakes
     monitor.unchecked                             # which rules were not checked, and why
 
-`dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `applying`,
-`storage`, `timers` (warnings) and `traffic` (hints). They share the facts in `cluster`, and report to `findings`.
+`dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
+`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `saved_snapshots`; and with
+hints: `traffic`. They share the facts in `cluster`, and report to `findings`.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
 Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:
@@ -47,9 +48,9 @@ receiver of RequestVote.
 
 from labwatch.message_fields import UNUSED_FIELDS
 from labwatch.raft_rules.cluster import PAPER_KINDS
-from labwatch.raft_rules.findings import Broken
+from labwatch.raft_rules.findings import EXTENDED_RULES, Broken
 from labwatch.raft_rules.monitor import Monitor
 from labwatch.raft_rules.newer_terms import REACTION_TIME
 from labwatch.raft_rules.traffic import MAX_HEARTBEATS
 
-__all__ = ["MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]
+__all__ = ["EXTENDED_RULES", "MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]

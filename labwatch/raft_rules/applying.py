@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from labwatch import journal as j
 from labwatch.message_fields import Message
@@ -32,6 +32,7 @@ class _Snapshot:
 @dataclass(slots=True)
 class _Instance:
     covered: int = 0  # the highest index that its service may have, from a saved snapshot or from applyCh
+    applied: dict[int, j.Applied] = field(default_factory=dict)  # by index
     newest: j.Applied | None = None  # the entry with the highest index that it has applied
     older_snapshot: j.AppliedSnapshot | None = None  # which it has put on applyCh after this entry
     snapshot: _Snapshot | None = None  # the newest one that it has received
@@ -90,11 +91,26 @@ class Applying:
 
     def see_applied(self, e: j.Applied) -> None:
         instance = self._see_put(e)
+        first = instance.applied.setdefault(e.index, e)
         if instance.newest is None or e.index > instance.newest.index:
             instance.newest, instance.older_snapshot = e, None
             self._check_majority(e)
         elif instance.older_snapshot is not None:
             self._report_old_snapshot(instance.newest, instance.older_snapshot, e)
+        elif first is not e:
+            self._report_repetition(first, e)
+
+    def covered(self, server: int) -> int:
+        """The highest index that the service of a running server may have."""
+        return self._instances[server].covered
+
+    def _report_repetition(self, first: j.Applied, again: j.Applied) -> None:
+        """Figure 2, State: commitIndex and lastApplied increase monotonically. A service would execute it twice."""
+        message = (
+            f"server {again.server} applied entry {again.index} at {time_of(first)} and again at {time_of(again)}, "
+            "without a restart (Figure 2, State: commitIndex and lastApplied increase monotonically)"
+        )
+        self._findings.report("applies again", message, first, again)
 
     def _check_majority(self, e: j.Applied) -> None:
         """5.3: "A log entry is committed once the leader that created the entry has replicated it on a majority".

@@ -53,6 +53,7 @@ class Call(msgspec.Struct):
     leader: Leader | None  # of AppendEntries and InstallSnapshot
     commit: int  # the highest index that its receiver may consider committed because of it
     began: j.Began | None = None
+    ended: j.Ended | None = None
     newer_term: int = 0  # the receiver's term when the handler began, if it is known to be newer than the request's
 
 
@@ -73,6 +74,9 @@ class Cluster:
 
     def is_live(self, e: j.OfServer) -> bool:
         return self.live.get(e.server) == e.incarnation
+
+    def note_snapshot(self, server: int, index: int) -> None:
+        self.snapshot_of[server] = max(self.snapshot_of[server], index)
 
     def is_calling(self, server: int) -> bool:
         """Whether the running instance of a server has Calls in progress."""

@@ -52,7 +52,8 @@ class Commitment:
         if reply.says_more and self.trusts_successes is not False:
             self.trusts_successes = False  # the other fields may limit what a success acknowledges
             self._findings.skip_logs(
-                "votes for older logs and saved entries, because successful replies have more fields than in Figure 2"
+                "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
+                "set other fields only in refusals"
             )
         if not call.args.entries or self.trusts_successes is False or self._cluster.calls_other_methods:
             return False  # a handler may answer a heartbeat without checking the log

@@ -7,24 +7,30 @@ from typing import Any
 
 from labwatch import journal as j
 from labwatch.message_fields import Fields, Message, Vocabulary
+from labwatch.raft_rules.acknowledged import Acknowledged
 from labwatch.raft_rules.applying import Applying
+from labwatch.raft_rules.catching_up import CatchingUp
 from labwatch.raft_rules.cluster import PAPER_KINDS, Call, Cluster, Leader
 from labwatch.raft_rules.commitment import Commitment
 from labwatch.raft_rules.elections import Elections
-from labwatch.raft_rules.findings import Broken, Findings
+from labwatch.raft_rules.findings import EXTENDED_RULES, Broken, Findings
 from labwatch.raft_rules.logs import Logs
 from labwatch.raft_rules.methods import Method, Methods
+from labwatch.raft_rules.saved_snapshots import SavedSnapshots
 from labwatch.raft_rules.storage import Storage
 from labwatch.raft_rules.terms import Terms
 from labwatch.raft_rules.timers import Timers
 from labwatch.raft_rules.traffic import Traffic
 
+RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
+"""The rules that assume that a plain success acknowledges the entries of its request."""
+
 
 class Dispatcher:
     """Checks the rules on one trial, with the names in `vocabulary`. Monitor describes the other arguments."""
 
-    def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool) -> None:
-        self.findings = findings = Findings()
+    def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool, extended: bool) -> None:
+        self.findings = findings = Findings(frozenset() if extended else EXTENDED_RULES)
         self.methods = Methods(vocabulary, findings)
         self._cluster = cluster = Cluster(durable=durable, virtual=virtual)
         self.bytes = 0  # of the messages so far
@@ -33,6 +39,9 @@ class Dispatcher:
         self._logs = logs = Logs(cluster, findings)
         self._commitment = Commitment(cluster, logs, findings)
         self._applying = Applying(cluster, logs, findings)
+        self._acknowledged = Acknowledged(cluster, logs)
+        self._catching_up = CatchingUp(cluster, logs, self._applying, findings)
+        self._saved_snapshots = SavedSnapshots(findings)
         self._storage = Storage(cluster, logs, findings)
         self._timers = Timers(cluster, findings)
         self._traffic = Traffic(findings)
@@ -42,7 +51,7 @@ class Dispatcher:
 
     @property
     def broken(self) -> list[Broken]:
-        uncertain = {"vote for an older log", "entry not saved"} if not self._commitment.trusts_successes else ()
+        uncertain = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
         return [broken for rule, broken in self.findings.violations.items() if rule not in uncertain]
 
     @property
@@ -54,7 +63,7 @@ class Dispatcher:
         has_log = bool(self._logs.starts)
         reasons = [reason for reason, is_for_logs in self.findings.unchecked.items() if has_log or not is_for_logs]
         reasons += self.methods.unknown(has_log)
-        if has_log and self._logs.trusts_indices is None and self.methods.can_read_logs():
+        if has_log and self._logs.trusts_indices is None and self._logs.has_entries and self.methods.can_read_logs():
             reasons.append("not checked: logs, because no AppendEntries had an entry at the index that Start returned")
         return reasons
 
@@ -76,6 +85,7 @@ class Dispatcher:
 
     def _see_end(self, e: j.End) -> None:
         self._terms.see_end()
+        self._timers.see_end()
         self._handlers.clear()
 
     def _see_start(self, e: j.Start) -> None:
@@ -86,6 +96,7 @@ class Dispatcher:
         self._cluster.live[e.server] = e.incarnation
         self._commitment.see_start(e)
         self._applying.see_start(e)
+        self._acknowledged.see_start(e)
         self._timers.see_start(e)
 
     def _see_crash(self, e: j.Crash) -> None:
@@ -96,6 +107,8 @@ class Dispatcher:
         self._storage.see_saved(e)
         if self._cluster.is_live(e):
             self._applying.see_saved(e)
+            self._acknowledged.see_saved(e)
+            self._saved_snapshots.see_saved(e)
 
     # --- requests ---
 
@@ -142,6 +155,7 @@ class Dispatcher:
         if term > self._cluster.term_sent[e.server]:
             self._terms.see_election(term, e)
             self._applying.see_election(term, args, e)
+            self._acknowledged.see_election(term, args, e)
 
     def _leader_of(self, term: int, e: j.Sent) -> Leader:
         leader = self._cluster.leaders.get((term, e.server))
@@ -173,10 +187,13 @@ class Dispatcher:
         self._timers.see_began(call, e)
         if call.kind in ("append", "install"):
             self._applying.see_began(call, e)
+            self._acknowledged.see_began(call, e)
+            if call.args.entries != []:
+                self._catching_up.see_began(call, e)
         if call.kind in PAPER_KINDS and cluster.term_sent[e.server] > call.term > 0:
             call.newer_term = cluster.term_sent[e.server]
         if call.args.lastincludedindex is not None:
-            cluster.snapshot_of[e.server] = max(cluster.snapshot_of[e.server], call.args.lastincludedindex)
+            cluster.note_snapshot(e.server, call.args.lastincludedindex)
 
     # --- replies ---
 
@@ -185,7 +202,7 @@ class Dispatcher:
         self.bytes += len(e.reply or b"")
         call = self._cluster.calls.get(e.call)
         if call and call.began and e.reply and call.term and self._cluster.is_live(call.began):
-            reply = call.reply_fields.read(e.reply)
+            call.ended, reply = e, call.reply_fields.read(e.reply)
             self._terms.see_handled(call, call.began, reply, e)
             self._timers.see_handled(call, call.began, reply)
             if call.kind == "append" and reply.success:
@@ -199,6 +216,8 @@ class Dispatcher:
         self._terms.see_end_of_call(call, e)
         if self._cluster.is_live(e):
             self._timers.see_end_of_call(call, reply, e)
+            if call.leader is not None:
+                self._catching_up.see_end_of_call(call, call.leader, reply, e)
 
     def _see_delivered(self, e: j.Delivered) -> None:
         call = self._cluster.calls.pop(e.call, None)
@@ -218,12 +237,12 @@ class Dispatcher:
             self._terms.see_term_in_reply(call)
         if call.kind not in PAPER_KINDS or not call.term or reply.sent is None:
             return
+        # A newer term is a refusal, even if the reply says success: some handlers set the term before they step down.
+        is_current = term <= call.term
+        if is_current and call.kind == "vote" and reply.votegranted:
+            self._see_vote(call, call.began, e)  # first: a second vote is worse than the older term in it
         self._terms.see_reply(call, call.began, reply, e)
-        if term > call.term:
-            return  # a refusal, even if it says success: some handlers set the term before they step down
-        if call.kind == "vote" and reply.votegranted:
-            self._see_vote(call, call.began, e)
-        elif call.leader is not None:
+        if is_current and call.leader is not None:
             self._see_reply_to_leader(call, call.began, call.leader, reply, e)
 
     def _see_vote(self, call: Call, began: j.Began, e: j.Delivered) -> None:
@@ -236,10 +255,13 @@ class Dispatcher:
     def _see_reply_to_leader(self, call: Call, began: j.Began, leader: Leader, reply: Message, e: j.Delivered) -> None:
         self._commitment.see_reply(call, leader, reply, e)
         last = call.args.last
+        self._acknowledged.see_reply(call, began, reply, e)
         if not reply.success or last is None:
             return
-        if self._commitment.see_success(call, last, leader, reply, e) and self._cluster.durable:
-            self._storage.check_entry(call.sent.to, last, leader, began, e)
+        if self._commitment.see_success(call, last, leader, reply, e):
+            self._acknowledged.see_acknowledgement(call, last, e)
+            if self._cluster.durable:
+                self._storage.check_entry(call.sent.to, last, leader, began, e)
 
     # --- the service ---
 
@@ -264,11 +286,13 @@ class Dispatcher:
             self._commitment.see_applied(e)
             self._applying.see_applied(e)
 
-    def _see_made_snapshot(self, e: j.MadeSnapshot | j.AppliedSnapshot) -> None:
+    def _see_made_snapshot(self, e: j.MadeSnapshot) -> None:
         if type(e.index) is int:
-            self._cluster.snapshot_of[e.server] = max(self._cluster.snapshot_of[e.server], e.index)
+            self._cluster.note_snapshot(e.server, e.index)
+            self._saved_snapshots.see_made(e)
 
     def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        self._see_made_snapshot(e)
-        if self._cluster.is_live(e) and type(e.index) is int:
-            self._applying.see_applied_snapshot(e)
+        if type(e.index) is int:
+            self._cluster.note_snapshot(e.server, e.index)
+            if self._cluster.is_live(e):
+                self._applying.see_applied_snapshot(e)

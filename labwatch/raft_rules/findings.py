@@ -7,6 +7,17 @@ from typing import Any
 
 from labwatch import journal as j
 
+EXTENDED_RULES = frozenset(
+    {
+        "loses acknowledged entries",
+        "applies again",
+        "follower stays behind",
+        "constant election timeout",
+        "older snapshot saved",
+    }
+)
+"""The rules and kinds of warnings that cost points only if a policy asks for it. Add each new one here."""
+
 
 @dataclass(frozen=True)
 class Broken:
@@ -21,17 +32,20 @@ class Broken:
 class Findings:
     """The first finding of each kind."""
 
-    def __init__(self) -> None:
+    def __init__(self, ignored: frozenset[str]) -> None:
+        self._ignored = ignored  # rules and kinds of warnings
         self.violations: dict[str, Broken] = {}  # by rule
         self.warnings: dict[str, str] = {}  # by kind
         self.hints: list[str] = []
         self.unchecked: dict[str, bool] = {}  # by text: whether it is about logs
 
     def report(self, rule: str, message: str, first: j.Event, second: j.Event) -> None:
-        self.violations.setdefault(rule, Broken(rule, message, second.time, (first.number, second.number)))
+        if rule not in self._ignored:
+            self.violations.setdefault(rule, Broken(rule, message, second.time, (first.number, second.number)))
 
     def warn(self, kind: str, text: str) -> None:
-        self.warnings.setdefault(kind, f"{kind}: {text}")
+        if kind not in self._ignored:
+            self.warnings.setdefault(kind, f"{kind}: {text}")
 
     def hint(self, kind: str, text: str) -> None:
         if not any(hint.startswith(kind) for hint in self.hints):

@@ -27,6 +27,11 @@ class Logs:
         self.entries: dict[int, dict[int, Entry]] = defaultdict(dict)  # by index and term: as they were first sent
         self._applied_first: dict[int, tuple[int, j.Applied]] = {}  # by index: the highest term then, and the event
 
+    @property
+    def has_entries(self) -> bool:
+        """Whether an entry has been sent or applied. A leader may crash before it sends its first one."""
+        return bool(self._applied_first) or any(self.entries.values())
+
     def report(self, rule: str, message: str, first: j.Event, second: j.Event) -> None:
         """Report a broken rule that depends on indices."""
         if self.trusts_indices:

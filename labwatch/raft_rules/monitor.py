@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from labwatch import journal as j
 from labwatch.message_fields import Vocabulary
+from labwatch.message_fields.names import meaning_of
+from labwatch.message_fields.released import released_meaning_of
 from labwatch.raft_rules.dispatcher import Dispatcher
 from labwatch.raft_rules.findings import Broken
 from labwatch.recognition import recognise
@@ -17,16 +19,17 @@ class Monitor:
     durable   whether servers must survive crashes with their state (parts 2C and 2D)
     virtual   whether the trial ran in virtual time. In real time, threads on a busy machine can need longer than
               REACTION_TIME
+    extended  if false, check as earlier releases did: without EXTENDED_RULES, and only with the names that they knew
 
     The values in a trial can show the meaning of a method or field with an unknown name. So the monitor keeps the
     events, as many as a journal does, and checks them again when it has recognised something else.
     """
 
-    def __init__(self, *, durable: bool, virtual: bool) -> None:
-        self._how = {"durable": durable, "virtual": virtual}
-        self._dispatcher = Dispatcher(Vocabulary(), **self._how)
+    def __init__(self, *, durable: bool, virtual: bool, extended: bool = True) -> None:
+        self._how = {"durable": durable, "virtual": virtual, "extended": extended}
+        self._dispatcher = Dispatcher(Vocabulary(meaning=meaning_of if extended else released_meaning_of), **self._how)
         self.kinds = self._dispatcher.kinds  # the events that `see` needs
-        self._events: list[j.Event] | None = []  # None after too many
+        self._events: list[j.Event] | None = [] if extended else None  # also None after too many
         self._examined = 0  # the number of events from which the names were recognised
 
     def see(self, events: Iterable[j.Event]) -> None:

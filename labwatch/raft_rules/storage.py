@@ -50,8 +50,10 @@ class Storage:
         if entry is None or (entry.term, server) in self._cluster.leaders or self._cluster.snapshot_of[server] >= index:
             return
         if self._last_save.get(server, 0) < self._logs.entries[index][entry.term].sent.number:
+            other = ", or it has another entry at this index" if self._cluster.snapshot_of[server] else ""
             message = (
                 f"server {server} acknowledged entry {index} of term {entry.term} at {time_of(e)} without saving it "
-                f"first; the request came at {time_of(began)} (Figure 2, State: updated before responding to RPCs)"
+                f"first{other}; the request came at {time_of(began)} (Figure 2, State: updated before responding to "
+                "RPCs)"
             )
             self._logs.report("entry not saved", message, began, e)

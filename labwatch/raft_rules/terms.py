@@ -33,7 +33,8 @@ class Terms:
 
     def see_end_of_call(self, call: Call, e: j.OfCall) -> None:
         self._newer_terms.see_end_of_call(call.sent, e)
-        self._last_call_ended[e.server] = e.time
+        if self._cluster.is_live(e):
+            self._last_call_ended[e.server] = e.time
 
     def see_term_in_reply(self, call: Call) -> None:
         self._kinds_with_terms.add(call.kind)

@@ -14,6 +14,7 @@ from labwatch.message_fields import Message
 from labwatch.raft_rules.cluster import Call, Cluster
 from labwatch.raft_rules.findings import Findings, time_of
 from labwatch.raft_rules.newer_terms import MAX_REPLY_TIME
+from labwatch.raft_rules.random_timeouts import Timeouts, check_timeouts
 
 MIN_TIMEOUT = 0.14  # s; no election timeout is shorter
 MAX_DECISION_TIME = 0.03  # s from a timeout to its election, in which a vote may still be granted
@@ -35,6 +36,8 @@ class _Timer:
     first_heartbeat: j.Began | None = None
     last_heartbeat: tuple[Call, j.Began] | None = None
     last_vote: tuple[Call, j.Began] | None = None
+    reset: float | None = None  # s, of its start or its last heartbeat, until something else may have reset the timer
+    first_timeouts: list[float] = field(default_factory=list)  # s, from there to an election
 
     # As a candidate.
     election: j.Sent | None = None  # the last one, until a request or a reply may have reset the timer
@@ -53,9 +56,14 @@ class Timers:
         self._cluster = cluster
         self._findings = findings
         self._timers: dict[int, _Timer] = defaultdict(_Timer)  # of the running servers
+        self._timeouts: list[Timeouts] = []  # of all instances
 
     def see_start(self, e: j.Start) -> None:
-        self._timers.pop(e.server, None)
+        self._timers[e.server] = timer = _Timer(reset=e.time)
+        self._timeouts.append(Timeouts(e.server, timer.first_timeouts, timer.timeouts))
+
+    def see_end(self) -> None:
+        check_timeouts(self._timeouts, self._findings)
 
     def see_sent(self, kind: str, term: int, e: j.Sent) -> None:
         """Note a request of a live instance."""
@@ -75,7 +83,7 @@ class Timers:
 
     def see_began(self, call: Call, e: j.Began) -> None:
         timer = self._timers[e.server]
-        timer.newest_term = max(timer.newest_term, call.term)
+        timer.newest_term, timer.reset = max(timer.newest_term, call.term), None
         if 0 < call.term < timer.term:
             timer.outdated += 1
             self._check_silence(timer, call, e)
@@ -92,14 +100,14 @@ class Timers:
         elif call.leader is not None and call.sent.server != began.server:
             if timer.last_heartbeat is None or abs(began.time - timer.last_heartbeat[1].time) > MIN_TIMEOUT:
                 timer.first_heartbeat = began
-            timer.last_heartbeat = call, began
+            timer.last_heartbeat, timer.reset = (call, began), began.time
 
     def see_end_of_call(self, call: Call, reply: Message | None, e: j.OfCall) -> None:
         """Note that a Call of a live instance has ended, with a reply or without one."""
         timer = self._timers[e.server]
         timer.quiet_since, timer.outdated = e.time, 0
         if reply is not None:
-            timer.election = None
+            timer.election = timer.reset = None
             timer.newest_term = max(timer.newest_term, reply.term or 0)
         if reply is None or not reply.success or e.time > call.sent.time + MAX_REPLY_TIME:
             timer.untroubled_since = e.time
@@ -117,6 +125,8 @@ class Timers:
                 self._check_leader(timer, "started an election", e)
         if timer.election is not None:
             timer.timeouts.append(e.time - timer.election.time)
+        elif timer.reset is not None:
+            timer.first_timeouts.append(e.time - timer.reset)
         is_hasty = timer.election is not None and timer.timeouts[-1] < MIN_TIMEOUT
         timer.hasty = timer.hasty + 1 if is_hasty and self._cluster.is_calling(e.server) else 0
         if timer.hasty == MAX_HASTY:
@@ -126,7 +136,7 @@ class Timers:
             )
             self._findings.warn("needless election", text)
         timer.election = e
-        timer.last_heartbeat = timer.last_vote = timer.last_sent = None
+        timer.last_heartbeat = timer.last_vote = timer.last_sent = timer.reset = None
 
     def _check_heartbeats(self, timer: _Timer, term: int, e: j.Sent) -> None:
         """A follower starts no election while it is "receiving AppendEntries RPC from current leader"."""

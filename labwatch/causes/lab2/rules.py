@@ -6,10 +6,12 @@ from collections.abc import Iterator
 
 from labwatch.causes import pointers
 from labwatch.causes.common import GUESS, answered_at, first_message
+from labwatch.causes.lab2.applying import applied_out_of_order
 from labwatch.causes.lab2.elections import claims_to_lead, leader_without_votes
 from labwatch.causes.lab2.interface import start_on_a_follower
 from labwatch.causes.lab2.leaders import kept_leading, obeyed_older_leader
 from labwatch.causes.lab2.replication import committed_too_early, removed_accepted_entries
+from labwatch.journal import OfServer
 from labwatch.raft_rules import Broken
 from labwatch.views.trial_index import Call, TrialIndex
 
@@ -31,6 +33,8 @@ def broken_rule(trial: TrialIndex) -> Iterator[str]:
 
 def _place(trial: TrialIndex, broken: Broken) -> str:
     """The functions that should have kept a rule, to end its message."""
+    if broken.rule == "loses acknowledged entries":
+        return _place_of_loss(trial, broken)
     if call := _answered_by(trial, broken.events[1]):
         return _place_of_reply(trial, broken, call)
     match broken.rule:
@@ -40,11 +44,29 @@ def _place(trial: TrialIndex, broken: Broken) -> str:
             return f"; see {trial.handler('install')}{pointers.see([deciding, *helpers] if helpers else [], ', and')}"
         case "installs an old snapshot":
             return f"; see {trial.handler('install')}, and whether {trial.handler('append')} can lower commitIndex"
+        case "applies again":
+            return f"; see whether {trial.handler('append')} can lower commitIndex, and where lastApplied is set"
         case "commits too early":
             return f"; see {pointers.after_call(trial, 'append', *pointers.committing(trial))}"
         case "leads an old term" if call := _answered_by(trial, broken.events[0]):
             return f"; see {pointers.after_call(trial, call.kind)}"
     return ""
+
+
+def _place_of_loss(trial: TrialIndex, broken: Broken) -> str:
+    """The handlers that a server has run since it acknowledged entries, unless it was restarted."""
+    acknowledgement, since = broken.events[0], trial.time_of(broken.events[0])
+    server = next(
+        e.server for e in trial.evidence.journal.events if e.number == acknowledgement and isinstance(e, OfServer)
+    )
+    if any(since < time <= broken.time for time in trial.servers[server].starts):
+        return f"; did it save and read its log? See {trial.handler('append')} and Make"
+    snapshots = (began for _, began in trial.received("install") if began.server == server)
+    if any(acknowledgement < began.number < broken.events[1] for began in snapshots):
+        return f"; it has received a snapshot in between: see {trial.handler('install')}"
+    if any(acknowledgement < made.number < broken.events[1] for made in trial.servers[server].made_snapshots):
+        return f"; see {trial.handler('append')}{pointers.see([trial.source.head('Snapshot')], ', and')}"
+    return f"; see {trial.handler('append')}"
 
 
 def _answered_by(trial: TrialIndex, event: int) -> Call | None:
@@ -70,6 +92,10 @@ def _is_explained(trial: TrialIndex, rule: str) -> bool:
     if rule == "applies too early":
         rules = {broken.rule for broken in trial.evidence.broken}
         return "commits too early" in rules or any(committed_too_early(trial))
+    if rule == "loses acknowledged entries":
+        return any(removed_accepted_entries(trial))
+    if rule == "applies again":  # in part 2D, the test itself notices that
+        return bool(trial.errors) and any(applied_out_of_order(trial))
     if rule == "entry not saved":
         return any(start_on_a_follower(trial))
     return rule == "leader without a majority" and any(leader_without_votes(trial))

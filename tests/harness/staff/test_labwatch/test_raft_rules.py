@@ -658,7 +658,7 @@ def test_voter_without_the_entry_may_vote_for_an_older_log(led_trial: FakeTrial)
     commit_first_entry(led_trial)
     led_trial.vote(1, 2, term=2, last=(0, 0))
     led_trial.vote(2, 1, term=3, last=(1, 1))
-    assert not led_trial.broken
+    assert led_trial.rules == ["loses acknowledged entries"]  # the candidate has, and the voter is not to blame
 
 
 # --- commitment ----------------------------------------------------------------------------------------------------
@@ -1326,7 +1326,8 @@ def test_variant_of_reference_raft_breaks_no_rule(tmp_path: Path, variant: str, 
 UNCHECKED = {
     "prevote_by_flag": "votes, because RequestVoteArgs has PreVote, which is not in Figure 2; remove it, or send "
     "PreVotes by a method PreVote",
-    "group_commit": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
+    "group_commit": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
+    "set other fields only in refusals",
 }
 
 

@@ -35,7 +35,8 @@ QUICK = {*ISOLATED, "TestManyElections2A", "TestRejoin2B", "TestPersist12C", "Te
 REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has the steps of TestUnreliableChurn2C
 
 UNCHECKED = {  # the rules about logs that do not apply to a style
-    "events": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2",
+    "events": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
+    "set other fields only in refusals",
 }
 
 
