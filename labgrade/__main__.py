@@ -35,7 +35,14 @@ from labgrade.handout.contents import Handout
 from labgrade.results import texts
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
-from labgrade.store.grades_folder import GradesFolder, disk_errors, read_grading, read_submissions, seed_of
+from labgrade.store.grades_folder import (
+    GradesFolder,
+    disk_errors,
+    read_grading,
+    read_submissions,
+    seed_of,
+    with_stored_rules,
+)
 from labgrade.store.intake import NamedInOptions, apply_options, read_class
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.resubmissions import examine_again
@@ -243,6 +250,7 @@ def _grade(options: argparse.Namespace) -> None:
     grading = policy.read(options.policy, **given)
     if options.seed is None and grading.seed == DEFAULTS.seed:
         grading = replace(grading, seed=seed_of(options.out))
+    grading = with_stored_rules(grading, options.out)
     out = options.out.absolute()
     course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
     roster = load_roster(out, options.roster, options.groups)

@@ -78,7 +78,7 @@ class Record:
     broken: tuple[str, ...] = ()  # broken rules of the paper, if they were checked
     unchecked: tuple[str, ...] = ()  # rules that could not be checked, with reasons
     causes: tuple[str, ...] = ()  # likely mistakes in the solution (labwatch.causes)
-    warnings: tuple[str, ...] = ()  # LabgobWarning and LeakWarning
+    warnings: tuple[str, ...] = ()  # LabgobWarning, LeakWarning, and those of the paper's rules if the trial passed
     story: str = ""  # the scenario that a hunt has found, as a file with a lab test
     log: str | None = None  # the file of the failure's log, relative to the report
     lab: str = ""  # the lab's version, with a digest of its files (labrun.version)
@@ -88,6 +88,7 @@ class Record:
     virtual: bool = False  # always follows from `mode`
     broken_rules: tuple[str, ...] = ()  # the short name of each rule in `broken`, such as "two votes"
     facts: tuple[str, ...] = ()  # changes of the servers' fields that explain the failure, each with its line
+    remarks: tuple[str, ...] = ()  # warnings that cost no points (--extended-rules list)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")
@@ -95,6 +96,11 @@ class Record:
     @property
     def passed(self) -> bool:
         return self.outcome == "passed"
+
+    @property
+    def printed_warnings(self) -> list[str]:
+        """The lines with warnings: the lab's own, and those about the paper's rules and busy loops."""
+        return [line for line in map(str.strip, self.lines) if line.startswith("warning: ")]
 
     @property
     def file_name(self) -> str:

@@ -36,9 +36,8 @@ def _warnings(trials: Sequence[Record]) -> Iterator[str]:
     """Yield a line for each kind of warning that the trials of one test have printed, with these trials' seeds."""
     kinds: dict[str, dict[int, str]] = {}  # each trial's first warning of a kind, by seed
     for record in trials:
-        for line in map(str.strip, record.lines):
-            if line.startswith("warning: "):
-                kinds.setdefault(without_numbers(line), {}).setdefault(record.seed, line)
+        for line in record.printed_warnings:
+            kinds.setdefault(without_numbers(line), {}).setdefault(record.seed, line)
     for warned in kinds.values():
         first = warned[min(warned)]
         yield f"{first}: {len(warned)} of {len(trials)} trials of {trials[0].test}, {shown_seeds(warned)}"

@@ -11,6 +11,7 @@
     hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
     late_penalty = 0.2                    # the share of the points that a late submission loses, 0 to 1
     paper = "fail"                        # a broken rule of the Raft paper: "off", "warn" (only listed) or "fail"
+    extended_rules = "count"              # they count like the other rules; "list" (cost no points) or "off"
     not_run = "fail"                      # trials without time to run; or "leave out", so slow Rafts are tested less
     give_up = 3                           # slow failures in a row, after which a test's other trials fail unrun
     timeout = 60                          # s for one trial: of real time, or in virtual time of processor time
@@ -43,7 +44,7 @@ from labgrade.worker.run_folder import Stage
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
 from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES, part_of
-from labrun.scoring import POINTS, NotRun, Rule, Scoring
+from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 from labrun.trials_table import counted
 
 Mode = Literal["real", "sim", "race"]
@@ -82,6 +83,7 @@ class Grading:
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
     late_penalty: Share = 0.0  # the share of its points that a late submission loses
     paper: Paper = "warn"  # whether a broken rule of the paper is listed or a failure
+    extended_rules: ExtendedRules = "list"  # whether they can cost points (labwatch.raft_rules.EXTENDED_RULES)
     not_run: NotRun = "fail"  # how trials count for which there was no time (labgrade.autograder)
     tests: list[str] = field(default_factory=list)  # files with lab tests of the course's own, absolute
     assignment: str = ""  # its name in Canvas's gradebook
@@ -123,7 +125,7 @@ class Grading:
 
     def fixed_settings(self) -> dict[str, Any]:
         """Return the settings that affect a trial's record. Only the others may change when a grading is continued."""
-        names = ("seed", "mode", "limit", "memory", "give_up", "paper", "trusted")
+        names = ("seed", "mode", "limit", "memory", "give_up", "paper", "extended_rules", "trusted")
         return {name: getattr(self, name) for name in names}
 
 
@@ -212,6 +214,8 @@ def in_words(g: Grading, tests: Sequence[str]) -> str:
         said.append(f"A test that passes with a warning ({what}) loses {100 * g.warning_cost:g}% of its points")
     if g.paper == "fail":
         said.append("A trial also fails if it breaks a rule of the Raft paper (`--paper`)")
+    if g.extended_rules != "count" and (g.paper == "fail" or (g.paper == "warn" and g.warning_cost) or g.hunt_cost):
+        said.append(f"The extended rules cost no points (`--extended-rules {g.extended_rules}`)")
     if g.hunt and g.hunt_cost:
         said.append(
             f"Then a hunt tries {g.hunt} short scenarios in each part (`--hunt {g.hunt}x`); one that fails costs "

@@ -38,7 +38,16 @@ from labrun.scoring import Policy
 from labrun.version import digests_of_tests, lab_version
 
 TEMPLATES = Path(__file__).parent / "templates"
-PAGES = ("assignment.md", "students.md", "check.md", "from-go.md", "virtual-time.md", "races.md", "hunting.md")
+PAGES = (
+    "assignment.md",
+    "students.md",
+    "check.md",
+    "from-go.md",
+    "virtual-time.md",
+    "races.md",
+    "rules.md",
+    "hunting.md",
+)
 HAND_IN_SERVICE = " For lab 3, hand in the folders `raft` and `kvraft`."
 SERVICE_PAGE = "| [Key/value service](docs/kvraft.md) | lab 3: the task of each part, its tests, limits and traps |\n"
 EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three

@@ -287,7 +287,9 @@ def _grade_test(
         failures=failures,
         isolated_passed=counts.further_passed,
         isolated_trials=counts.further,
-        warnings=_count_warnings([r.warnings for r in records if r.passed]),
+        warnings=_count_warnings(
+            [(*r.warnings, *(f"(costs no points) {x}" for x in r.remarks)) for r in records if r.passed]
+        ),
         loads=graded.loads[test],
         broken=sum(bool(r.broken) for r in records),
         unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),

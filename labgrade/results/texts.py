@@ -58,9 +58,13 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Sequence[str
     return lines
 
 
+def _unchecked(g: Grade) -> list[str]:
+    return list(dict.fromkeys(rule for t in g.tests if t.passed for rule in t.unchecked))
+
+
 def unchecked_rules(g: Grade) -> str:
     """One line about the rules of the paper that could not be checked; "" if all could."""
-    rules = list(dict.fromkeys(rule.removeprefix("not checked: ") for t in g.tests if t.passed for rule in t.unchecked))
+    rules = [rule.removeprefix("not checked: ") for rule in _unchecked(g)]
     return "".join(rules[:1])[:MESSAGE] + (f" (and {len(rules) - 1} more)" if len(rules) > 1 else "")
 
 
@@ -72,7 +76,8 @@ def first_failure(g: Grade) -> str:
 def describe_submission(g: Grade) -> list[str]:
     """The lines that a student reads above the results of the tests."""
     judged = f"judged by lab {g.lab}; the digest of the submission begins with {g.digest[:12]}" if g.lab else ""
-    return list(filter(None, [g.lateness, g.reason, f"graded: {g.solution}" * bool(g.solution), *g.notes, judged]))
+    graded, unchecked = f"graded: {g.solution}" * bool(g.solution), (f"paper: {rule}" for rule in _unchecked(g))
+    return list(filter(None, [g.lateness, g.reason, graded, *g.notes, *unchecked, judged]))
 
 
 def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
@@ -102,8 +107,6 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
         raise GradingError(f"there is no test {test} among {', '.join(t.test for t in g.tests)}")
     lines = describe_grade(g, grading.rule, test)
     lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
-    unchecked = dict.fromkeys(rule for t in g.tests if t.passed and test in ("", t.test) for rule in t.unchecked)
-    lines += ["", "the paper's rules:", *(f"  {rule}" for rule in unchecked)] if unchecked else []
     for failure in (f for t in g.tests if test in ("", t.test) for f in t.failures if f.log):
         if test:
             log = (out / name / failure.log).read_text(errors="replace").rstrip()

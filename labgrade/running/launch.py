@@ -107,6 +107,7 @@ class Processes:
             *([f"--{g.mode}"] if g.mode != "real" else []),
             *(["--isolate", "-p", "labgrade.sandbox.servers"] if judge else []),
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
+            f"--extended-rules={g.extended_rules}",
             *options,
             *([f"--service={solution if g.trusted else _find_service(copy)}"] if lab_3 else []),
             *([] if lab_3 and g.trusted else [f"--raft={solution}"]),

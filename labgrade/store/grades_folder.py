@@ -86,11 +86,18 @@ def seed_of(out: Path) -> int:
     return random.SystemRandom().randrange(1, 2**31)
 
 
+def with_stored_rules(grading: Grading, out: Path) -> Grading:
+    """Return the settings with which a grading that has been started in `out` keeps its rules."""
+    with contextlib.suppress(GradingError):
+        return old_releases.with_its_rules(grading, read_settings(out))
+    return grading
+
+
 def read_grading(out: Path) -> tuple[Grading, list[str]]:
     """The policy and the names of the tests of a grading. Raises GradingError."""
     known = read_settings(out)
     try:
-        return msgspec.convert(known["policy"], Grading), list(known["tests"])
+        return old_releases.with_its_rules(msgspec.convert(known["policy"], Grading), known), list(known["tests"])
     except (KeyError, TypeError, msgspec.ValidationError):
         raise GradingError(f"{out} has a grading of another release: start the grading again") from None
 

@@ -51,7 +51,13 @@ def first_release_status(out: Path, settings: dict[str, Any]) -> list[str]:
 def fixed_settings(settings: dict[str, Any], grading: Grading) -> dict[str, Any]:
     """The settings to compare with Grading.fixed_settings. A former default timeout stands for today's default."""
     has_former_default = not grading.timeout and settings.get("limit") == FORMER_TIMEOUTS.get(grading.mode)
-    return settings | {"limit": grading.limit} if has_former_default else settings
+    return {"extended_rules": "off"} | settings | ({"limit": grading.limit} if has_former_default else {})
+
+
+def with_its_rules(grading: Grading, settings: dict[str, Any]) -> Grading:
+    """Keep the extended rules off in a grading that has begun without them, as those of earlier releases have."""
+    has_none = settings.get("extended_rules", "off") == "off" and not is_first_release(settings)
+    return replace(grading, extended_rules="off") if has_none and grading.extended_rules == "list" else grading
 
 
 def stored_seed(settings: dict[str, Any]) -> int:

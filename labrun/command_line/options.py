@@ -140,12 +140,17 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--paper": {
         **FLAG,
         "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term "
-        "(default: warn if each test runs once)",
+        "(default: warn)",
     },
     "--paper-rules": {
         "choices": get_args(PaperRules),
         "help": "what a broken rule of the paper does to a trial that passes the lab's checks: nothing ('off'), a "
-        "warning in each trial ('warn'), or a failure ('fail', the same as --paper)",
+        "warning ('warn', the default), or a failure ('fail', the same as --paper)",
+    },
+    "--extended-rules": {
+        "choices": ("off", "list", "count"),
+        "help": "for graders: whether the extended rules count like the paper's other rules ('count', the default), "
+        "are only listed ('list'), or are not checked ('off')",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--watch": {

@@ -99,6 +99,11 @@ def replace_last_line(reporter: pytest.TerminalReporter, show: Callable[[], None
     reporter.summary_stats = show  # type: ignore[method-assign]
 
 
+def count_in_last_line(reporter: pytest.TerminalReporter, words: str, things: Sequence[object]) -> None:
+    """Add the number of these things to pytest's last line, as in "5 passed, 2 got a warning"."""
+    reporter._add_stats(words, things)
+
+
 def show_in_summary_only(report: pytest.TestReport) -> None:
     """Print no full report of a failure, only its line in the short summary."""
     report._pdbshown = True  # type: ignore[attr-defined]

@@ -32,6 +32,7 @@ from labrun.command_line.options import (
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import RAFT_FILE, has_references
 from labrun.record import Mode
+from labrun.scoring import ExtendedRules
 from labrun.solution import locate
 from labrun.solution.locate import Solution
 from labrun.solution.service import find_service
@@ -64,7 +65,8 @@ class Settings:
     sim_check: bool  # run each trial twice, and compare
     schedule: Schedule
     race_share: float | None  # the value of --race-share, or None without the race detector
-    paper_rules: PaperRules | None  # None: warn if each test runs once
+    paper_rules: PaperRules | None  # None: warn, and on real threads check the rules after the trial
+    extended_rules: ExtendedRules
     isolate: bool  # each server in its own process
     columns: bool  # show the journal of a failed trial
     hunt: Amount | None  # run random scenarios instead of the lab's tests
@@ -205,6 +207,7 @@ def _read(config: pytest.Config) -> Settings:
         schedule=schedule or "random",
         race_share=None if not race else RACE_SHARE if share is None else share,
         paper_rules="fail" if paper or hunt else paper_rules,
+        extended_rules=get_option(config, "--extended-rules") or "count",
         isolate=isolate,
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,

@@ -18,6 +18,7 @@ from labrun.hunt.scenario import ScenarioRun
 from labrun.hunt.situations import Situation, Situations
 from labrun.hunt.steps import Scenario, Step
 from labrun.record import Cause, cause_of, message_of, without_numbers
+from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution, SolutionError
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
@@ -69,6 +70,7 @@ class Target:
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
     service: Solution | None = None  # in lab 3
+    extended_rules: ExtendedRules = "count"
 
     @property
     def test(self) -> str:
@@ -101,6 +103,7 @@ class Target:
             seed,
             lambda line: None,
             paper=True,
+            extended_rules=self.extended_rules,
             schedule=self.schedule,
             race_share=self.race_share,
             service=self.service,

@@ -91,7 +91,7 @@ class ScenarioRun:
                     self.lines.pop()
                 self.lines.append(str(line))
                 exec(_compiled(_sleep(POLL) if isinstance(line, _Poll) else line), {"cfg": cfg})
-                if self._rules.broken:  # this also brings the view up to date
+                if self._rules.failing:  # this also brings the view up to date
                     return
 
     def _all_lines(self) -> Iterator[str | _Poll]:

@@ -104,7 +104,7 @@ class HuntRunner(ItemRunner):
         super().__init__(item, node, get_settings(item.config))
         s = self.settings
         service = s.service if node.part in SERVICE_PARTS else None
-        self._target = Target(s.solution, node.part, s.schedule, s.race_share, service)
+        self._target = Target(s.solution, node.part, s.schedule, s.race_share, service, s.extended_rules)
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self._error: Exception | None = None  # of `execution`
         self._progress_time = 0.0  # when progress was last shown

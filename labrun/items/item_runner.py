@@ -71,6 +71,7 @@ class ItemRunner(ABC):
         self.lines: list[str] = []  # printed by the lab
         self.caught_warnings: Sequence[warnings.WarningMessage] = ()
         self.recorded_warnings: list[str] = []
+        self.remarks: list[str] = []
         self.which_half = ""  # the result of --which-half
 
     @abstractmethod
@@ -97,12 +98,13 @@ class ItemRunner(ABC):
             causes=explanation.causes,
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
-            unchecked=tuple(map(shown, rules.monitor.unchecked)) if rules else (),
+            unchecked=tuple(map(shown, rules.unchecked)) if rules else (),
             **(vars(figures) if figures else {}),
             elapsed=round(report.duration, 3),
             repeat=repeat_command(self.item.config, self.settings, self.node, self.item.path),
             lines=tuple(self.lines),
             warnings=tuple(dict.fromkeys(self.recorded_warnings))[:MAX_WARNINGS],
+            remarks=tuple(self.remarks[:MAX_WARNINGS]),
         )
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
@@ -134,13 +136,12 @@ class ItemRunner(ABC):
     def rules(self, *, failed: bool) -> RuleCheck | None:
         """The check of the paper's rules, or None if the trial was not checked.
 
-        With --paper-rules warn or fail, the rules are checked during the trial. Otherwise they are checked afterwards,
-        from the journal. That takes time, so it is done only for failures and for tests with a single trial.
+        A trial that has not checked the rules while it ran is checked now, from its journal. With --paper-rules off,
+        that only serves to explain a failure.
         """
         run = self.execution
-        checks_passes = self.settings.trials == 1 and self.settings.paper_rules != "off"
-        if run.rules is None and run.journal is not None and (failed or checks_passes):
-            run.rules = RuleCheck.afterwards(run.journal, self.node.test, virtual=self.settings.sim)
+        if run.rules is None and run.journal is not None and (failed or self.settings.paper_rules != "off"):
+            run.rules = run.new_rule_check(run.journal, virtual=self.settings.sim).read()
         return run.rules
 
     def explain(self, error: BaseException | None = None) -> Explanation:
@@ -161,10 +162,10 @@ class ItemRunner(ABC):
         options = "--sim --trials 20" + (", and without --isolate" if s.isolate else "")
         return (f"to see which lines changed the servers' fields, run this test with {options}",)
 
-    def warn(self, warning: str) -> None:
-        """Show a warning about a trial that has passed, and keep it for the record."""
+    def warn(self, warning: str, *, counts: bool = True) -> None:
+        """Show a warning about a trial that passed, and keep it in the record. One that `counts` can cost points."""
         self.print_line(f"  warning: {warning}")
-        self.recorded_warnings.append(warning)
+        (self.recorded_warnings if counts else self.remarks).append(warning)
 
     def print_line(self, line: str) -> None:
         """Show a line in the terminal, and keep it for the record."""
@@ -196,8 +197,10 @@ class LabTestRunner(ItemRunner):
             service = s.service or find_service("kvraft", self.item.config.rootpath)
         how: dict[str, Any] = {
             "service": service,
-            "paper": s.paper_rules in ("warn", "fail"),
-            "paper_only_warns": s.paper_rules == "warn",
+            # Real threads always keep their journal, and checking the rules would delay some of them.
+            "paper": s.paper_rules != "off" if s.sim or s.isolate else s.paper_rules in ("warn", "fail"),
+            "paper_only_warns": not s.paper,
+            "extended_rules": s.extended_rules,
             "rules_first": self.item.get_closest_marker("hunt") is not None,
         }
         if not s.sim and not s.isolate:
@@ -250,18 +253,8 @@ class LabTestRunner(ItemRunner):
             if not _is_debugger_exit(e):
                 self._examine_failure(e)
             raise
-        rules = self.rules(failed=False)
-        facts = self._facts_of_broken_rule(rules) if rules and rules.broken else ()
-        if rules and self.settings.paper:
-            for line in rules.lines():
-                self.print_line(f"  paper: {line}")
-        elif rules:
-            for broken in rules.broken:
-                self.warn(f"the paper forbids this: {broken.message}")
-                for fact in facts if broken is rules.broken[0] else ():
-                    self.print_line(f"    {fact}")
-        for warning in rules.warnings if rules else ():
-            self.warn(warning)
+        if rules := self.rules(failed=False):
+            self._warn_of_rules(rules)
         if self.execution.findings.busy_loop:
             self.warn(shown(self.execution.findings.busy_loop.message))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
@@ -289,6 +282,17 @@ class LabTestRunner(ItemRunner):
         if self.item.config.pluginmanager.hasplugin("timeout"):
             self.item.ihook.pytest_timeout_cancel_timer(item=self.item)
 
+    def _warn_of_rules(self, rules: RuleCheck) -> None:
+        facts = self._facts_of_broken_rule(rules) if rules.broken else ()
+        for broken in rules.broken:
+            self.warn(shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
+            for fact in facts if broken is rules.broken[0] else ():
+                self.print_line(f"    {fact}")
+        for hint in rules.monitor.hints if self.settings.paper else ():
+            self.print_line(f"  paper: hint: {hint}")
+        for warning in rules.warnings:
+            self.warn(warning, counts=rules.counts(warning.partition(":")[0]))
+
     def _lab_test(self) -> LabTest:
         fixtures = pytest_internals.fixture_arguments(self.item)
         others = {name: value for name, value in fixtures.items() if name != FIXTURE}
@@ -313,6 +317,7 @@ class LabTestRunner(ItemRunner):
     def _first_failure_of(self, half: Half) -> int | None:
         """Run the test with one half of the user's solution. Return the first seed that fails, or None."""
         s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
+        s.paper_rules = "fail" if s.paper else "off"
         s.watch, s.picture = (), False
         if half == "Raft":
             s.service = find_service(str(REFERENCE_SERVICE), HOME)

@@ -24,6 +24,7 @@ from labrun.command_line.settings import Settings, existing_settings, get_settin
 from labrun.items import interrupted_trials
 from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
+from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
 from labrun.items.trial_tally import TrialTally, list_seeds
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.record import Kind, NodeId, Record, without_numbers
@@ -257,6 +258,9 @@ class Terminal:
             self._write_note(note_about_check(self.config))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
+        self._write_note("\n".join(unchecked_lines(self.records)))
+        for words, records in counts_for_last_line(self.records).items():
+            pytest_internals.count_in_last_line(reporter, words, records)
         if first and screen:
             _show_failure(reporter, first.lab, screen)
         for trial in interrupted:

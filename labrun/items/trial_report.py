@@ -221,10 +221,10 @@ class TrialReport:
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""
         record, rules = self._record, self._rules
-        if rules is None or not (self._settings.paper or rules.broken):
+        if rules is None or not (self._settings.paper or rules.broken or rules.warnings):
             return []
         explained = [broken for broken in record.broken if any(broken in cause for cause in record.causes)]
-        return [line for line in rules.lines() if not any(broken in line for broken in explained)]
+        return [line for line in (*rules.lines(), *rules.unchecked) if not any(broken in line for broken in explained)]
 
     def _which_half_advice(self) -> str:
         """Mention --which-half for a failure in lab 3, if both halves are the user's own."""

@@ -18,7 +18,6 @@ import pytest
 from labrun.record import Cause, cause_of, message_of
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
-from labrun.watchers.rule_check import RuleCheck
 from labwatch.journal import Event, Failed, Sent, Took
 from raft._harness.failures import FailureKind, kind_of
 from raft.config import LabFailure
@@ -85,8 +84,8 @@ def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequen
     if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
         return True  # no server even tried to become the leader
     if run.rules is None and run.journal is not None:
-        run.rules = RuleCheck.afterwards(run.journal, run.test, virtual=False)
-    return bool(run.rules and run.rules.broken)
+        run.rules = run.new_rule_check(run.journal, virtual=False).read()
+    return bool(run.rules and run.rules.failing)
 
 
 def _describe_flood(events: Sequence[Event]) -> str:

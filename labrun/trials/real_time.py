@@ -23,7 +23,6 @@ from labrun.watchers.hang_watchdog import Watchdog
 from labrun.watchers.integrity import Snapshot, check_unchanged
 from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
-from labrun.watchers.rule_check import RuleCheck
 from labrun.watchers.solution_logging import own_logging
 from labrun.watchers.standstills import noted_standstills
 from labwatch import RING, Journal
@@ -77,7 +76,7 @@ class RealTrial(TrialRun):
         """Load the solution, and create its servers."""
         journal = Journal(time.monotonic, RING)
         journal.calls = self._calls.examine
-        self.rules = RuleCheck.live(journal, self.test, virtual=False) if self.paper else None
+        self.rules = self.new_rule_check(journal, virtual=False).follow() if self.paper else None
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)
         self.trial = trial = self._make_trial(

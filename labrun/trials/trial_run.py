@@ -15,6 +15,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from labrun import HARNESS, SERVICE_HARNESS
+from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
 from labrun.watchers.busy_loops import BusyLoop
 from labrun.watchers.rule_check import RuleCheck
@@ -68,6 +69,7 @@ class TrialRun(ABC):
     _: KW_ONLY
     paper: bool = False  # whether to check the paper's rules during the trial
     paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
+    extended_rules: ExtendedRules = "count"
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
     service: Solution | None = None  # the key/value service, for a test of lab 3
 
@@ -106,6 +108,9 @@ class TrialRun(ABC):
     @abstractmethod
     def execute(self, test: LabTest) -> None:
         """Run the test, and collect the findings without judging them. Raises what the test raises."""
+
+    def new_rule_check(self, journal: Journal, *, virtual: bool) -> RuleCheck:
+        return RuleCheck(journal, self.test, virtual=virtual, extended_rules=self.extended_rules)
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
         """Create servers for a fixture. Fixtures run before the test, and a simulated world only during it."""

@@ -16,7 +16,6 @@ from typing import Any, ClassVar
 from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.refused_calls import replaced
-from labrun.watchers.rule_check import RuleCheck
 from labsim import World
 from labsim.scheduler.core import Schedule
 from labsim.scheduler.thread_exit import untraced
@@ -43,7 +42,7 @@ class WorldTrial(TrialRun):
             return None
         journal = self._new_journal(world)
         self.journal = journal if self.keep_journal else None
-        self.rules = RuleCheck.live(journal, self.test, virtual=self.virtual) if self.paper else None
+        self.rules = self.new_rule_check(journal, virtual=self.virtual).follow() if self.paper else None
         return journal
 
     def _new_journal(self, world: World) -> Journal:

@@ -1,13 +1,15 @@
-"""Check one trial against the rules of the Raft paper (labwatch.raft_rules), for `--paper`.
+"""Check one trial against the rules of the Raft paper (labwatch.raft_rules).
 
-With the option, a RuleCheck follows the journal during the trial, and `check` raises PaperBroken after the test has
-passed. Without it, the rules are checked after the trial, from its journal, to warn or to explain a failure.
+A RuleCheck follows the journal during the trial, or reads it afterwards. With `--paper`, `check` raises PaperBroken
+after the test has passed. Otherwise the findings are warnings, or explain a failure.
 """
 
 from __future__ import annotations
 
 from labrun.parts import must_save_state
+from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal, Monitor
+from labwatch.raft_rules import EXTENDED_RULES
 
 __tracebackhide__ = True
 
@@ -23,30 +25,27 @@ class PaperBroken(Exception):
 
 
 class RuleCheck:
-    """The paper's rules for one trial of `test`."""
+    """The paper's rules for one trial of `test`. `extended_rules` is the value of --extended-rules."""
 
-    def __init__(self, journal: Journal, test: str, *, virtual: bool) -> None:
+    def __init__(self, journal: Journal, test: str, *, virtual: bool, extended_rules: ExtendedRules = "count") -> None:
         self._journal = journal
-        self._rules = Monitor(durable=must_save_state(test), virtual=virtual)
+        self._rules = Monitor(durable=must_save_state(test), virtual=virtual, extended=extended_rules != "off")
+        self._only_listed = EXTENDED_RULES if extended_rules == "list" else frozenset()
+        self._is_incomplete = False
 
-    @classmethod
-    def live(cls, journal: Journal, test: str, *, virtual: bool) -> RuleCheck:
+    def follow(self) -> RuleCheck:
         """Check the trial while it runs. Call this before the journal's first event."""
-        check = cls(journal, test, virtual=virtual)
-        journal.listen(check._rules.see, check._rules.kinds)
-        return check
+        self._journal.listen(self._rules.see, self._rules.kinds)
+        return self
 
-    @classmethod
-    def afterwards(cls, journal: Journal, test: str, *, virtual: bool) -> RuleCheck | None:
-        """Check a finished trial. Return None if the journal has dropped events, because the rules need all."""
-        if journal.dropped:
-            return None
-        check = cls(journal, test, virtual=virtual)
+    def read(self) -> RuleCheck:
+        """Check a finished trial, unless the journal has dropped events: the rules need all."""
+        self._is_incomplete = self._journal.dropped > 0
         try:
-            check._rules.see(journal.events)
+            self._rules.see(() if self._is_incomplete else self._journal.events)
         except Exception as e:
-            journal.failures.append(e)
-        return check
+            self._journal.failures.append(e)
+        return self
 
     @property
     def monitor(self) -> Monitor:
@@ -63,18 +62,34 @@ class RuleCheck:
         """Behaviour that is safe, but with which the solution disturbs itself. It never fails a trial."""
         return self.monitor.warnings
 
+    def counts(self, rule: str) -> bool:
+        """Whether a rule or a kind of warning may fail a trial or cost points."""
+        return rule not in self._only_listed
+
+    @property
+    def failing(self) -> list[Broken]:
+        """The broken rules that fail a trial with --paper."""
+        return [broken for broken in self.broken if self.counts(broken.rule)]
+
+    @property
+    def unchecked(self) -> list[str]:
+        """Which rules were not checked, why, and how to change that."""
+        if self._is_incomplete:
+            return ["not checked: all rules, because the trial had too many messages to keep; add --paper-rules warn"]
+        reason = "not checked: the rest of the trial, because of an internal error; please report it"
+        return [*self.monitor.unchecked, *(f"{reason}: {error!r}" for error in self._journal.failures)]
+
     def lines(self) -> list[str]:
-        """Lines for the report: each broken rule, hints, and the rules that could not be checked, with reasons."""
+        """Lines for the report: each broken rule, warnings and hints."""
         lines = [f"broken: {broken.message} (at {broken.time:.3f} s)" for broken in self.broken]
-        lines += [f"hint: {hint}" for hint in self.monitor.hints]
-        lines += [f"internal error in the rules; please report it: {error!r}" for error in self._journal.failures]
-        return [*lines, *self.monitor.unchecked]
+        lines += [f"warning: {warning}" for warning in self.warnings]
+        return [*lines, *(f"hint: {hint}" for hint in self.monitor.hints)]
 
     def check(self) -> None:
         """Raise PaperBroken if a rule is broken, and RuntimeError after an internal error."""
-        broken = self.broken
+        failing = self.failing
         if self._journal.failures:
             error = self._journal.failures[0]
             raise RuntimeError("internal error in the paper's rules; please report it") from error
-        if broken:
-            raise PaperBroken(broken)
+        if failing:
+            raise PaperBroken(failing)

@@ -31,7 +31,7 @@ def main() -> int:
         total += score
         rows.append(f"| {test} | {score:g} of {points:g} |")
         passed = f"{sum(record.passed for record in of_test)} of {scoring.trials} trials passed"
-        warnings = [f"warning: {record.warnings[0]}" for record in of_test if record.passed and record.warnings]
+        warnings = [f"warning: {text}" for r in of_test if r.passed for text in (*r.warnings, *r.remarks)]
         print("\n".join([f"{test}: {score:g} of {points:g} points", passed, *warnings[:1], *repeat_lines(of_test), ""]))
     most = sum(policy["points"].values())
     print(f"{total:g} of {most:g} points")
@@ -47,6 +47,7 @@ def run(policy: dict[str, Any]) -> list[Record]:
         command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", policy["parts"], "--isolate"]
         command += [f"--{policy['mode']}"] if policy["mode"] != "real" else []
         command += [f"--paper-rules={policy['paper']}", f"--trials={policy['trials']}"]
+        command += [f"--extended-rules={policy['extended_rules']}"]
         command += [f"--seed={policy['seed']}", f"--report={report}"]
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
         subprocess.run([*command, *policy["files"]], stdout=sys.stderr)

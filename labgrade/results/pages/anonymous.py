@@ -42,7 +42,7 @@ def _hide(g: Grade, own: str) -> Grade:
             for f in t.failures
         ]
         warnings = {hidden(warning): count for warning, count in t.warnings.items()}
-        tests.append(replace(t, failures=failures, warnings=warnings))
+        tests.append(replace(t, failures=failures, warnings=warnings, unchecked=list(map(hidden, t.unchecked))))
     hunted = [
         replace(found, message=hidden(found.message), story=hidden(found.story), repeat=hidden(found.repeat))
         for found in g.hunted

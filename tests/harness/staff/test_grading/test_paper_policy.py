@@ -96,6 +96,60 @@ def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[st
 
 
 @pytest.mark.release
+def test_feedback_says_once_which_rules_were_not_checked(submissions: list[str], tmp_path: Path) -> None:
+    graded(submissions[2:], tmp_path / "out")
+    for file in ("feedback.txt", "feedback.html"):
+        assert (tmp_path / "out/names" / file).read_text().count("is recognised as CandidateId; use this name") == 1
+
+
+@pytest.fixture
+def applies_again(tmp_path: Path) -> list[str]:
+    """A Raft that breaks only an extended rule: it puts its first entry on applyCh twice. The test commits one."""
+    (tmp_path / "test_election.py").write_text(ELECTION.replace("checkOneLeader()", "one(7, 3, True); cfg.sleep(0.1)"))
+    (tmp_path / "again.py").write_text(PLAIN.replace("in messages:", "in messages * 2:"))
+    return [str(tmp_path / "again.py")]
+
+
+def policy(tmp_path: Path, text: str) -> tuple[str, str]:
+    (tmp_path / "policy.toml").write_text(f"[tool.labgrade]\n{text}\n")
+    return "--policy", str(tmp_path / "policy.toml")
+
+
+@pytest.mark.parametrize(
+    ("text", "score", "is_listed"),
+    [
+        ('paper = "fail"', 10, True),
+        pytest.param('paper = "fail"\nextended_rules = "count"', 0, False, marks=pytest.mark.release),
+        pytest.param("warning_cost = 0.5", 10, True, marks=pytest.mark.release),
+        pytest.param('warning_cost = 0.5\nextended_rules = "count"', 5, True, marks=pytest.mark.release),
+        pytest.param('paper = "fail"\nextended_rules = "off"', 10, False, marks=pytest.mark.release),
+    ],
+)
+def test_extended_rules_cost_points_only_if_the_policy_says_so(
+    applies_again: list[str], tmp_path: Path, text: str, score: float, is_listed: bool
+) -> None:
+    grade = graded(applies_again, tmp_path / "out", *policy(tmp_path, text))["again"]
+    assert (grade["score"], any("and again at" in remark for remark in grade["look"])) == (score, is_listed)
+
+
+@pytest.mark.release
+def test_grading_of_an_earlier_release_goes_on_without_extended_rules(
+    applies_again: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    out = tmp_path / "out"
+    graded(applies_again, out, "--trials", "1", *policy(tmp_path, 'extended_rules = "off"'))
+    settings = json.loads((out / "grading.json").read_text())
+    del settings["extended_rules"], settings["policy"]["extended_rules"]
+    (out / "grading.json").write_text(json.dumps(settings))
+    for trials in ("2", "3"):
+        grade = graded(applies_again, out, "--trials", trials)["again"]
+        assert (grade["tests"][0]["passed"], grade["look"]) == (int(trials), [])
+    with pytest.raises(AssertionError):
+        graded(applies_again, out, *policy(tmp_path, 'extended_rules = "count"'))
+    assert "extended_rules was 'off', not 'count'" in capsys.readouterr().err
+
+
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("how", "result"),
     [

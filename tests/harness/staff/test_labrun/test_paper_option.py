@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 
 import pytest
 
@@ -58,13 +59,62 @@ def with_unknown_commit_field() -> str:
     return f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n"
 
 
-@pytest.mark.parametrize("how", ["--sim", "--isolate"])
-def test_missing_message_field_is_reported_as_not_checked(lab: Lab, how: str) -> None:
+def applying_twice() -> str:
+    source = (BROKEN / "_plain.py").read_text().replace("in messages:", "in messages * 2:")
+    return f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+
+
+def slow(*options: str) -> list[Any]:
+    return [pytest.param(how, marks=pytest.mark.release) for how in options]
+
+
+@pytest.mark.parametrize("how", ["--sim --trials 2", "--hunt 2x", *slow("--sim --paper", "--race", "--isolate")])
+def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str) -> None:
     lab.solution(with_unknown_commit_field())
-    result = lab.run("-m", "2B", "-k", "BasicAgree", how, "--paper", "--raft", "raft.py")
-    result.assert_outcomes(passed=1)
-    reason = "because no field of AppendEntriesArgs is recognised as LeaderCommit; use this name"
-    result.stdout.fnmatch_lines([f"  paper: not checked: commitment, {reason}"])
+    result = lab.run(
+        "-m", "2B", "-k", "BasicAgree or RPCBytes or Hunt", *how.split(), "--seed", "1", "--raft", "raft.py"
+    )
+    assert result.ret == pytest.ExitCode.OK
+    assert [line for line in result.outlines if "not checked" in line] == [
+        "paper: not checked: commitment, because no field of AppendEntriesArgs is recognised as LeaderCommit; use this name"
+    ]
+
+
+def test_paper_rules_off_says_nothing_about_unknown_fields(lab: Lab) -> None:
+    lab.solution(with_unknown_commit_field())
+    result = lab.run("-m", "2B", "-k", "BasicAgree", "--sim", "--paper-rules", "off", "--raft", "raft.py")
+    result.stdout.no_fnmatch_line("*paper:*")
+
+
+@pytest.mark.parametrize("how", ["--sim", *slow("--race", "--sim --isolate")])
+def test_trials_warn_of_broken_rules_with_their_seeds(lab: Lab, how: str) -> None:
+    lab.solution(applying_twice())
+    result = lab.run("-m", "2B", "-k", "BasicAgree", "--raft", "raft.py", *how.split(), "--seed", "1", "--trials", "2")
+    result.stdout.fnmatch_lines(
+        [
+            "warning: the paper forbids this: * again at *: 2 of 2 trials of TestBasicAgree2B, seeds 1, 2",
+            "*2 passed, *2 broke a rule of the paper in *",
+        ]
+    )
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(("extended", "outcome"), [("count", "failed"), ("list", "passed")])
+def test_hunt_fails_for_an_extended_rule_only_if_it_counts(lab: Lab, extended: str, outcome: str) -> None:
+    lab.solution(applying_twice())
+    result = lab.run("-m", "2B", "--hunt", "2x", "--seed", "1", "--raft", "raft.py", "--extended-rules", extended)
+    result.assert_outcomes(**{outcome: 1})
+
+
+@pytest.mark.parametrize(
+    ("how", "last_line"),
+    [("", "*1 passed, *1 got a warning in *"), ("--paper-rules=off", "*1 passed, * deselected in *")],
+)
+def test_last_line_counts_trials_with_warnings(lab: Lab, how: str, last_line: str) -> None:
+    raft = BROKEN / "draws_its_timeout_once.py"
+    lab.run("-m", "2A", "-k", "Many", "--raft", raft, "--sim", "--seed", "1", *how.split()).stdout.fnmatch_lines(
+        [last_line]
+    )
 
 
 @pytest.mark.parametrize("trials", [1, 2])

@@ -127,8 +127,7 @@ def test_rules_can_be_checked_after_the_world_is_closed() -> None:
     trial = virtual(RAFT, "TestBasicAgree2B", keep_journal=True)
     trial.execute(LabTest())
     assert trial.journal is not None
-    watch = RuleCheck.afterwards(trial.journal, trial.test, virtual=True)
-    assert watch is not None
+    watch = RuleCheck(trial.journal, trial.test, virtual=True).read()
     assert (watch.broken, watch.monitor.unchecked) == ([], [])
 
 

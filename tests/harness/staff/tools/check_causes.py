@@ -79,8 +79,8 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Dia
     if trial.journal is None or not (message or if_passed):
         return Diagnosed(message, ())
     assert not trial.journal.failures, trial.journal.failures
-    rules = RuleCheck.afterwards(trial.journal, test, virtual=True)
-    return Diagnosed(message, explain(trial, seen, rules.broken if rules else [], error).causes)
+    rules = RuleCheck(trial.journal, test, virtual=True).read()
+    return Diagnosed(message, explain(trial, seen, rules.broken, error).causes)
 
 
 def read(path: Path) -> Raft:
