@@ -13,7 +13,7 @@ import itertools
 from collections.abc import Callable, Iterator
 from random import Random
 
-from labrun.hunt.patterns import FIRST_SNAPSHOT, Pattern
+from labrun.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT, Pattern
 from labrun.hunt.phrases import (
     NEW_LEADER,
     applied,
@@ -31,7 +31,6 @@ from labrun.hunt.situations import Boundary, Position
 from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
 from raft.config import SnapShotInterval
 
-SECOND_SNAPSHOT = FIRST_SNAPSHOT + SnapShotInterval  # the log no longer begins at 1 when this one arrives
 OFFSETS = (-1, 0, 1)
 TAILS = (0, 0, 1, 3)  # entries in the leader's log after those that a boundary needs
 
@@ -63,12 +62,15 @@ def _diverge(agreed: int, end: int) -> Iterator[Step]:
 def _use_follower(rng: Random) -> Iterator[Step]:
     """Make the follower show what it has kept: it restarts, asks for votes, gets the held messages, or leads."""
     yield Step("look")  # finds a deadlock, which a restart would end
-    if rng.random() < 0.4:
+    restart = rng.choice(["first", "last", "never"])  # it shows mistakes in the saved state, and hides others
+    if restart == "first":
         yield Step("bounce", roles=FOLLOWER)
     yield from maybe(rng, requests(EVERY_ROLE, FOLLOWER), NO_ELECTION, timed_out(FOLLOWER))
     yield from (Step("stop_holding"), Step(rng.choice(["release", "lose"]), beats=2))
     if rng.random() < 0.25:
         yield from (Step("await_leader"), stored(FOLLOWER), *elect(FOLLOWER), *lose_held())
+    if restart == "last":
+        yield Step("bounce", roles=FOLLOWER)
 
 
 def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:

@@ -94,7 +94,7 @@ def _gaps_between_heartbeats(events: Sequence[j.Event]) -> list[float]:
 
 
 def _timeouts(events: Sequence[j.Event], held: int) -> list[float]:
-    """Return the seconds that followers have waited before their requests. No message arrives after the event `held`."""
+    """Return the seconds that followers waited before their requests. No message arrives after the event `held`."""
     last = {e.server: e for e in events[:held] if type(e) is j.Began or type(e) is j.Sent}
     since = {server: e.time for server, e in last.items() if type(e) is j.Began}
     timeouts = []

@@ -30,7 +30,7 @@ from labrun.hunt.situations import Arrival, Situation
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
 
 SNAPSHOT = 11  # so many commands make the services take a snapshot
-FIRST_SNAPSHOT = 9  # the last index of their first one
+FIRST_SNAPSHOT, SECOND_SNAPSHOT = 9, 19  # the last indices of their first two
 SILENCE = Step("wait", pause=1000, timeouts=4.2)  # long enough for the warning "postponed election"
 IDLE = Step("wait", pause=4000, beats=10)  # long enough for the warning of a follower that stays behind
 
@@ -44,10 +44,13 @@ def late_votes(rng: Random) -> Iterator[Step]:
 
 def rival_candidates(rng: Random) -> Iterator[Step]:
     """The requests of two candidates arrive one after another."""
-    yield from (requests(EVERY_ROLE), timed_out(FOLLOWER | OTHER), timeouts(rng.choice([0, 0, 1])))
-    for role in rng.sample([FOLLOWER, OTHER], 2):
-        yield from maybe(rng, Step("bounce", roles=rng.choice([LEADER, all_but(role)])))
-        yield Step("release", roles=role, pause=10)
+    first, second = rng.sample([FOLLOWER, OTHER], 2)
+    yield from (requests(EVERY_ROLE), timed_out(first | second))
+    yield from maybe(rng, Step("bounce", roles=rng.choice([LEADER, LEADER, all_but(first)])))
+    yield Step("release", roles=first, pause=10)
+    if rng.random() < 0.9:
+        yield Step("bounce", roles=all_but(second))
+    yield Step("release", roles=second, pause=10)
 
 
 def forgotten_vote(rng: Random) -> Iterator[Step]:
@@ -102,8 +105,17 @@ def next_leader(rng: Random) -> Iterator[Step]:
 
 def outdated_leader(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the requests of a leader, whose followers do not know these terms."""
-    yield from _run_ahead(commands=rng.choice([0, SNAPSHOT, SNAPSHOT]))
-    if rng.random() < 0.8:
+    yield from _outdated_requests(rng, commands=0)
+
+
+def outdated_snapshots(rng: Random) -> Iterator[Step]:
+    """A server that is many terms ahead gets the snapshots of a leader, whose followers do not know these terms."""
+    yield from _outdated_requests(rng, commands=SNAPSHOT)
+
+
+def _outdated_requests(rng: Random, commands: int) -> Iterator[Step]:
+    yield from _run_ahead(commands)
+    if rng.random() < 0.85:
         yield replies(FOLLOWER)
     yield from (SILENCE, Step("look"))
 
@@ -169,6 +181,15 @@ def two_snapshots(rng: Random) -> Iterator[Step]:
     yield Step("release", roles=LEADER, beats=1.25)
 
 
+def older_snapshot(rng: Random) -> Iterator[Step]:
+    """A follower that has a snapshot gets an older one, and restarts."""
+    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER), beats(1.1))
+    yield from maybe(rng, Step("stop_holding"), applied(FOLLOWER))  # then it makes the second snapshot itself
+    yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), Step("stop_holding"), applied(FOLLOWER))
+    yield from (requests(LEADER, FOLLOWER), Step("release", roles=LEADER, beats=1), Step("look"))
+    yield Step("bounce", roles=FOLLOWER)
+
+
 def late_acknowledgement(rng: Random) -> Iterator[Step]:
     """A follower gets a snapshot that covers only some of the entries which it has acknowledged."""
     yield replies(EVERY_ROLE, LEADER)
@@ -210,12 +231,15 @@ def refused_snapshot(rng: Random) -> Iterator[Step]:
 def busy_service(rng: Random) -> Iterator[Step]:
     """A snapshot arrives while the follower's slow service works through older entries."""
     yield Step("slow", roles=FOLLOWER)
-    yield from (Step("burst", commands=rng.choice([8, SNAPSHOT, 17])), applied(FOLLOWER, rng.randint(1, 3)))
+    yield from (
+        Step("burst", commands=rng.choice([FIRST_SNAPSHOT, SNAPSHOT, 17])),
+        applied(FOLLOWER, rng.randint(1, 3)),
+    )
     yield requests(LEADER, FOLLOWER, "AppendEntries")
     yield Step("burst", commands=SNAPSHOT)
-    yield Step("await_snapshot", roles=FOLLOWER, pause=rng.choice([150, 300, 450]))
-    yield Step("stop_holding")
-    yield from maybe(rng, Step("bounce", roles=FOLLOWER))
+    yield from (Step("await_snapshot", roles=FOLLOWER), *maybe(rng, Step("stop_holding")))
+    yield Step("await_applied", roles=FOLLOWER, at=SECOND_SNAPSHOT, pause=100)
+    yield from (Step("look"), Step("bounce", roles=FOLLOWER))
 
 
 def conflicting_log(rng: Random) -> Iterator[Step]:
@@ -307,7 +331,6 @@ def minority(rng: Random) -> Iterator[Step]:
 def returning_leader(rng: Random) -> Iterator[Step]:
     """A leader loses entries that one follower has acknowledged, and then leads again, with a shorter log."""
     yield Step("partition", roles=LEADER | FOLLOWER)
-    yield from maybe(rng, replies(FOLLOWER, LEADER))
     yield from (Step("burst", commands=rng.randint(2, 4)), stored(FOLLOWER), Step("stop_holding"))
     yield from (Step("cut", roles=FOLLOWER), NEW_LEADER, Step("burst"))
     yield from (Step("partition", roles=FOLLOWER), stored(all_but(FOLLOWER)))
@@ -316,6 +339,12 @@ def returning_leader(rng: Random) -> Iterator[Step]:
     yield Step("burst", roles=LEADER, beats=1.25)
     yield Step("release", roles=FOLLOWER, beats=2.5)
     yield Step("burst", roles=LEADER, beats=1.25)
+
+
+def late_success(rng: Random) -> Iterator[Step]:
+    """A leader loses entries, leads again, and then gets a follower's acknowledgement of them."""
+    yield replies(FOLLOWER, LEADER)
+    yield from returning_leader(rng)
 
 
 class Pattern(NamedTuple):
@@ -355,17 +384,20 @@ _FORGOTTEN_VOTE = Pattern(forgotten_vote, (3,), "2C 2D", _arrival("vote", 1, aft
 PATTERNS = (
     Pattern(late_votes, (3,), "2A 2B 2C 2D", _arrival("vote", 1, is_reply=True)),
     Pattern(rival_candidates, (3,), "2A 2B 2C 2D", _arrival("vote", 0)),
-    Pattern(rival_candidates, (3,), "2C 2D", _arrival("vote", 0)),
+    Pattern(rival_candidates, (3,), "2C", _arrival("vote", 0)),
     _FORGOTTEN_VOTE,
     Pattern(silent_winner, (3,), "2A 2B 2C 2D"),
     Pattern(old_leader, (3, 3, 5), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1)),
     Pattern(next_leader, (3,), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1, at_leader=True)),
     Pattern(outdated_leader, (3,), "2A 2B 2C 2D", _arrival(_OF_LEADER, 2)),
+    Pattern(outdated_snapshots, (3,), "2D", _arrival("install", 2)),
     Pattern(outdated_candidates, (5,), "2A 2C", _arrival("vote", 2)),
     Pattern(server_far_behind, (3,), "2C 2D", _arrival("vote", is_reply=True, has_newer_term=True)),
     Pattern(idle_leader, (3, 5), "2B 2C 2D"),
     Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B", _OVERTAKEN),
-    *[Pattern(lagging_follower, (3,), "2D 3B", _OVERTAKEN)] * 2,
+    Pattern(lagging_follower, (3,), "2D 3B", _OVERTAKEN),
+    Pattern(lagging_follower, (3,), "3B", _OVERTAKEN),
+    Pattern(older_snapshot, (3,), "2D", _arrival("install", is_applied=True)),
     Pattern(two_snapshots, (3,), "2D 3B", _arrival("install")),
     *[Pattern(power_cut, (3,), "3A 3B")] * 2,
     Pattern(busy_service, (3,), "2D"),
@@ -382,6 +414,7 @@ PATTERNS = (
     Pattern(figure_8, (5,), "2B 2C 2D", _CONFLICT),
     Pattern(minority, (4, 5, 5), "2B 2C 2D 3A 3B"),
     Pattern(returning_leader, (5,), "2B 2C 2D", _CONFLICT),
+    Pattern(late_success, (5,), "2B 2C 2D", _arrival("append", 1, is_reply=True, at_leader=True)),
 )
 """A pattern is listed again for the parts in which it has more to find."""
 

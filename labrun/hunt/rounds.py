@@ -38,6 +38,10 @@ class Rounds:
         self._due: list[Pattern] = []  # the rest of the round; the next pattern is the last
         self._unchanged: Pattern | None = None  # the pattern of the last scenario, unless it was varied
 
+    @property
+    def has_untried(self) -> bool:
+        return any(not tries.count for tries in self.tries.values())
+
     def draw(self) -> Scenario:
         """Return the next scenario."""
         if not self._due:

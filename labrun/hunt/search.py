@@ -32,6 +32,7 @@ HARM_TRIES = 8  # runs of a pattern that may show the harm of a broken rule
 SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round, five in the second
 PATTERN_SHARE, VARIANT_SHARE = 0.45, 0.3  # of the scenarios; the others are random steps
 BOUNDARY_SHARE = 0.3  # of the scenarios in a part with boundaries; the shares above divide the rest
+UNTRIED_SHARE = 0.6  # of the first scenarios, for the patterns that the hunt has not tried yet
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -147,6 +148,9 @@ class Hunt:
         self.progress(self)
 
     def _choose_rounds(self, rng: Random) -> Rounds | None:
+        untried = [rounds for rounds in (self._patterns, self._boundaries) if rounds.has_untried]
+        if untried and rng.random() < UNTRIED_SHARE:
+            return rng.choice(untried)
         if self._boundaries.tries and rng.random() < BOUNDARY_SHARE:
             return self._boundaries
         return self._patterns if rng.random() < PATTERN_SHARE else None

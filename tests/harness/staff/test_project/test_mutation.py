@@ -285,6 +285,8 @@ NEEDED = [
     ("silent_winner", 3, "RequestVote | self.resetElectionTimer()", "delete", "needless election"),
     ("next_leader", 3, "InstallSnapshot | self.stepDown()", "early", "needless election"),
     ("outdated_leader", 3, "AppendEntries | self.resetElectionTimer()", "early", "postponed election"),
+    ("outdated_snapshots", 3, "InstallSnapshot | self.resetElectionTimer()", "early", "postponed election"),
+    ("older_snapshot", 3, "InstallSnapshot | self.persist(args.Data)", "early", "apply out of order"),
     ("outdated_candidates", 5, "RequestVote | self.resetElectionTimer()", "early", "postponed election"),
     ("server_far_behind", 3, "askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
     ("lagging_follower", 3, "InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
@@ -303,6 +305,7 @@ NEEDED = [
     ("conflicting_log", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
     ("two_lost_leaders", 3, "backUp | if index > ", "always", "failed to reach agreement"),
     ("minority", 5, "AppendEntries | self.commitIndex = ", "without args.LeaderCommit", "2 of 5 servers"),
+    ("late_success", 5, "entriesSender.send | if not", f"without {STILL_LEADING}", "sent LeaderCommit"),
     ("returning_leader", 5, "becomeLeaderIfElected | self.matchIndex = ", "delete", "sent LeaderCommit"),
 ]
 
