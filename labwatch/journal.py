@@ -283,11 +283,13 @@ class Journal:
         with self._mu:
             new = self._new[:]
             del self._new[: len(new)]
-            for event in new:
-                self._count += 1
-                event.number = self._count
-                # A thread may have been interrupted between reading the clock and reporting.
-                event.time = self._last_time = max(event.time, self._last_time)
+            time = self._last_time
+            for number, event in enumerate(new, self._count + 1):
+                event.number = number
+                if event.time < time:  # a thread was interrupted between reading the clock and reporting
+                    event.time = time
+                time = event.time
+            self._count, self._last_time = self._count + len(new), time
             self._kept.extend(new)
             self._bytes += self._new_bytes
             self._new_bytes = 0
@@ -405,19 +407,20 @@ class Journal:
 
     # --- events from labrpc ---
 
-    def _add_at_sender(self, kind: type[OfCall], request: Request, *fields: Any) -> None:
+    def _add_at_sender(self, kind: type[OfCall], request: Request, detail: Any) -> None:
         server, incarnation, _ = self._ends.get(request.endname, UNKNOWN_END)
-        self._add(kind, server, incarnation, request.number, *fields)
+        self._add(kind, server, incarnation, request.number, detail)
 
     def _add_at_receiver(self, kind: type[OfCall], request: Request, *fields: Any) -> None:
-        server = self._ends.get(request.endname, UNKNOWN_END)[2]
-        # A handler that still runs after a restart gets the wrong incarnation, but its reply is never delivered.
-        self._add(kind, server, self._incarnations.get(server, 0), request.number, *fields)
+        if kind in self._wanted:  # the rules need only half of these events
+            server = self._ends.get(request.endname, UNKNOWN_END)[2]
+            # A handler that still runs after a restart gets the wrong incarnation, but its reply is never delivered.
+            self._add(kind, server, self._incarnations.get(server, 0), request.number, *fields)
 
     def sent(self, request: Request) -> None:
-        server, _, to = self._ends.get(request.endname, UNKNOWN_END)
+        server, incarnation, to = self._ends.get(request.endname, UNKNOWN_END)
         self._new_bytes += len(request.args)
-        self._add_at_sender(Sent, request, to, request)
+        self._add(Sent, server, incarnation, request.number, to, request)
         if self.calls is not None:
             self.calls(request, server)
 

@@ -37,11 +37,7 @@ class Message(msgspec.Struct, frozen=True, gc=False):
     lastincludedindex: int | None = None
     lastincludedterm: int | None = None
     command: Any = None  # of a log entry
-
-    @property
-    def last(self) -> int | None:
-        """The index of the last entry in AppendEntries, or PrevLogIndex if it has none."""
-        return None if self.prevlogindex is None or self.entries is None else self.prevlogindex + len(self.entries)
+    last: int | None = None  # the index of the last entry in AppendEntries, or PrevLogIndex if it has none
 
 
 TYPES = {"votegranted": bool, "success": bool, "entries": list, "command": None}  # None: any. Other fields are int
@@ -127,6 +123,8 @@ class Fields:
                 values[name] = []  # a heartbeat may have an empty tuple or None there
             elif kind is None or type(value) is kind:
                 values[name] = value
+        if "prevlogindex" in values and "entries" in values:
+            values["last"] = values["prevlogindex"] + len(values["entries"])
         for name, default in self.own:
             value = sent.get(name, default)
             if value != default and (value or default):  # a default may be unknown
@@ -183,9 +181,10 @@ def _class_of_entries(cls: type, name: str) -> type | None:
     # Resolve this annotation only, which is fast, with a method's globals: a world's modules may be gone.
     fields = {c: vars(c).get("__dataclass_fields__", {}).get(name) for c in cls.__mro__}
     owner = [c for c, field in fields.items() if field is fields[cls]][-1]  # other classes inherit the field
-    alone = SimpleNamespace(__annotations__={name: fields[cls].type})
+    annotation = fields[cls].type
     made_in = getattr(vars(owner).get("__init__"), "__globals__", None)
     try:
-        return labgob.dataclass_in(typing.get_type_hints(alone, made_in)[name])
+        alone = SimpleNamespace(__annotations__={name: annotation})
+        return labgob.dataclass_in(annotation) or labgob.dataclass_in(typing.get_type_hints(alone, made_in)[name])
     except Exception:  # the solution can write anything there
         return None

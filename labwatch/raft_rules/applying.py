@@ -54,8 +54,10 @@ class Applying:
         """Note a request of a leader. If its indices cannot be read, it may bring any entry."""
         args = call.args
         last = args.last if call.kind == "append" else args.lastincludedindex
+        highest = math.inf if last is None else last
         for server in (e.server, call.sent.server):
-            self._may_have[server] = max(self._may_have[server], math.inf if last is None else last)
+            if highest > self._may_have[server]:
+                self._may_have[server] = highest
         instance = self._instances[e.server]
         if call.kind == "install" and last and last > (instance.snapshot.index if instance.snapshot else 0):
             term = max(args.lastincludedterm or 0, 0)

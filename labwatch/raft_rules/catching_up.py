@@ -47,6 +47,8 @@ class CatchingUp:
                 self._may_have[server] = last
 
     def see_end_of_call(self, call: Call, leader: Leader, reply: Message | None, e: j.OfCall) -> None:
+        if not self._logs.starts:
+            return  # there is no entry yet
         key, previous = (leader, call.sent.to), call.args.prevlogindex
         missing = 0
         if reply is not None and call.args.entries == [] and e.time <= call.sent.time + MAX_REPLY_TIME:

@@ -33,6 +33,7 @@ class Leader:
     previous_terms: dict[int, int | None] = field(default_factory=dict)  # by PrevLogIndex: PrevLogTerm
     first_of_term: float = math.inf  # the lowest index with an entry of the leader's own term, as far as known
     first_entry: float = math.inf  # the same, among the entries that it has sent
+    last_requests: dict[int, Message] = field(default_factory=dict)  # by peer, of AppendEntries
     first_commit: int | None = None  # LeaderCommit in the first message of the term
     acknowledged: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that may be acknowledged
     stored: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that is certainly stored

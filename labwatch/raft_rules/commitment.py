@@ -79,7 +79,8 @@ class Commitment:
     def may_know(self, e: j.OfServer, index: int) -> None:
         """Note that the instance of an event may consider this index committed from now on."""
         known = self._committed[e.server]
-        known[e.incarnation] = max(known[e.incarnation], index)
+        if index > known[e.incarnation]:
+            known[e.incarnation] = index
 
     def check_vote(self, call: Call, e: j.Delivered) -> None:
         """5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate".

@@ -74,9 +74,10 @@ class Dispatcher:
 
     def see(self, events: Iterable[j.Event]) -> None:
         """Check the next events. The monitor needs all events of these kinds, in their order."""
+        handlers = self._handlers
         for event in events:
-            if handler := self._handlers.get(type(event)):
-                handler(event)
+            if type(event) in handlers:
+                handlers[type(event)](event)
 
     # --- servers ---
 
@@ -113,30 +114,33 @@ class Dispatcher:
     # --- requests ---
 
     def _see_sent(self, e: j.Sent) -> None:
-        cluster = self._cluster
-        self.bytes += len(e.request.args)
+        cluster, data = self._cluster, e.request.args
+        self.bytes += len(data)
         method = self.methods.of(e.request)
         fields = method.args
-        args = fields.read(e.request.args)
-        kind = self._kind_of_request(method, args, e)
-        term = max(args.term or 0, 0)  # terms begin at 1; a field with other values has another meaning
-        cluster.first_seen.setdefault(term, e.number)
+        args = fields.read(data)
+        kind = fields.kind if fields.kind == "append" else self._kind_of_request(method, args, e)
+        term = args.term if args.term and args.term > 0 else 0  # a field with other values has another meaning
+        if term not in cluster.first_seen:
+            cluster.first_seen[term] = e.number
         self._terms.see_call(term, e)
         leader = None
         if cluster.is_live(e):
             self._timers.see_sent(kind, term, e)
-        if term and cluster.is_live(e):
-            if kind == "vote":
-                self._see_request_for_vote(args, term, e)
-            elif kind in PAPER_KINDS:
-                leader = self._leader_of(term, e)
-                self._see_request_of_leader(fields, args, leader, e)
-            else:
+            if term and kind == "other":
                 self._storage.see_prevote(term, e)
-            if kind in PAPER_KINDS:
-                cluster.term_sent[e.server] = max(cluster.term_sent[e.server], term)
-        commit = self._commitment.may_be_known_to(e.server) if args.says_more else 0
-        cluster.calls[e.call] = Call(e, kind, term, args, method.reply, leader, max(commit, args.leadercommit or 0))
+            elif term:
+                if kind == "vote":
+                    self._see_request_for_vote(args, term, e)
+                else:
+                    leader = cluster.leaders.get((term, e.server)) or self._new_leader(term, e)
+                    self._see_request_of_leader(fields, args, leader, e)
+                if term > cluster.term_sent[e.server]:
+                    cluster.term_sent[e.server] = term
+        commit = args.leadercommit or 0
+        if args.says_more:
+            commit = max(commit, self._commitment.may_be_known_to(e.server))
+        cluster.calls[e.call] = Call(e, kind, term, args, method.reply, leader, commit)
 
     def _kind_of_request(self, method: Method, args: Message, e: j.Sent) -> str:
         """Return a key of FIGURE, and note which rules this request leaves unchecked."""
@@ -157,24 +161,26 @@ class Dispatcher:
             self._applying.see_election(term, args, e)
             self._acknowledged.see_election(term, args, e)
 
-    def _leader_of(self, term: int, e: j.Sent) -> Leader:
-        leader = self._cluster.leaders.get((term, e.server))
-        if leader is None:
-            leader = self._cluster.leaders[term, e.server] = Leader(e.server, term)
-            self._elections.see_new_leader(term, e)
-            self._commitment.see_new_leader(leader)
+    def _new_leader(self, term: int, e: j.Sent) -> Leader:
+        leader = self._cluster.leaders[term, e.server] = Leader(e.server, term)
+        self._elections.see_new_leader(term, e)
+        self._commitment.see_new_leader(leader)
         return leader
 
     def _see_request_of_leader(self, fields: Fields, args: Message, leader: Leader, e: j.Sent) -> None:
+        """Most requests repeat the last one to the same peer. They have nothing new for the rules about logs."""
         if fields.kind == "install":
             self._traffic.see_snapshot(args, leader, e)
             return
-        self._logs.see_append(args, fields, leader, e)
+        is_new = leader.last_requests.get(e.to) is not args or bool(fields.own)
+        if is_new:
+            leader.last_requests[e.to] = args
+            self._logs.see_append(args, fields, leader, e)
         if args.last is None:
             return
         if not args.entries:
             self._traffic.see_heartbeat(args.leadercommit, e)
-        if args.leadercommit is not None:
+        if args.leadercommit is not None and (is_new or (args.leadercommit and not self._commitment.trusts_successes)):
             self._commitment.check_commit(leader, args.leadercommit, e)
 
     def _see_began(self, e: j.Began) -> None:
@@ -183,14 +189,15 @@ class Dispatcher:
         if call is None:
             return
         call.began = e
-        self._commitment.may_know(e, call.commit)
+        if call.commit:
+            self._commitment.may_know(e, call.commit)
         self._timers.see_began(call, e)
         if call.kind in ("append", "install"):
             self._applying.see_began(call, e)
             self._acknowledged.see_began(call, e)
             if call.args.entries != []:
                 self._catching_up.see_began(call, e)
-        if call.kind in PAPER_KINDS and cluster.term_sent[e.server] > call.term > 0:
+        if cluster.term_sent[e.server] > call.term > 0 and call.kind in PAPER_KINDS:
             call.newer_term = cluster.term_sent[e.server]
         if call.args.lastincludedindex is not None:
             cluster.note_snapshot(e.server, call.args.lastincludedindex)
@@ -231,9 +238,9 @@ class Dispatcher:
         self._see_end_of_call(call, reply, e)
         if reply.says_more:
             self._commitment.may_know(e, self._commitment.may_be_known_to(call.sent.to))
-        term = max(reply.term or 0, 0)
-        self._cluster.first_seen.setdefault(term, e.number)
+        term = reply.term if reply.term and reply.term > 0 else 0
         if term:
+            self._cluster.first_seen.setdefault(term, e.number)
             self._terms.see_term_in_reply(call)
         if call.kind not in PAPER_KINDS or not call.term or reply.sent is None:
             return
@@ -253,9 +260,15 @@ class Dispatcher:
             self._storage.check_vote(voter, candidate, call.term, began, e)
 
     def _see_reply_to_leader(self, call: Call, began: j.Began, leader: Leader, reply: Message, e: j.Delivered) -> None:
-        self._commitment.see_reply(call, leader, reply, e)
-        last = call.args.last
         self._acknowledged.see_reply(call, began, reply, e)
+        last = call.args.last
+        if (
+            reply.success
+            and not (reply.says_more or call.args.entries)
+            and last == leader.acknowledged.get(began.server, 0)
+        ):
+            return  # a heartbeat has confirmed what the leader knew
+        self._commitment.see_reply(call, leader, reply, e)
         if not reply.success or last is None:
             return
         if self._commitment.see_success(call, last, leader, reply, e):

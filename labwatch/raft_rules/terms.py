@@ -16,6 +16,7 @@ class Terms:
         self._cluster = cluster
         self._findings = findings
         self._newer_terms = NewerTerms()
+        self.see_call = self._newer_terms.see_call
         self._terms: dict[int, tuple[int, j.Delivered]] = {}  # by server: the highest term in its replies, that reply
         self._kinds_with_terms: set[str] = set()  # of requests, if a reply to one had a term
         self._missing_terms: dict[str, str] = {}  # by kind of request: a reply that should have had a term
@@ -28,9 +29,6 @@ class Terms:
         self._newer_terms.see_crash(e)
         self._first_replies.pop(e.server, None)
 
-    def see_call(self, term: int, e: j.Sent) -> None:
-        self._newer_terms.see_call(term, e)
-
     def see_end_of_call(self, call: Call, e: j.OfCall) -> None:
         self._newer_terms.see_end_of_call(call.sent, e)
         if self._cluster.is_live(e):
@@ -41,16 +39,17 @@ class Terms:
 
     def see_reply(self, call: Call, began: j.Began, reply: Message, e: j.Delivered) -> None:
         """Check a delivered reply to a request of the paper."""
-        term = max(reply.term or 0, 0)
-        if reply.votegranted or reply.success:
+        term = reply.term if reply.term and reply.term > 0 else 0
+        if term > call.term and (reply.votegranted or reply.success):
             self._check_refusal(call, began, term)
         if not term and call.newer_term:
             self._see_missing_term(call, e)
         elif term != call.term or reply.votegranted or reply.success:  # a refusal may repeat the request's term
             self._see_reply_term(call, began, term, e)
-        first = self._first_replies.get(e.server)
-        if call.kind == "vote" and self._cluster.is_live(e) and (first is None or first[0].term < call.term):
-            self._first_replies[e.server] = call, term, e
+        if call.kind == "vote" and self._cluster.is_live(e):
+            first = self._first_replies.get(e.server)
+            if first is None or first[0].term < call.term:
+                self._first_replies[e.server] = call, term, e
 
     def _see_reply_term(self, call: Call, began: j.Began, term: int, e: j.Delivered) -> None:
         """5.1: the current term "increases monotonically over time"; Figure 2, State: the same of currentTerm.

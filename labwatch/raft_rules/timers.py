@@ -76,14 +76,17 @@ class Timers:
             timer.last_sent, timer.election = e, None
         elif term > timer.term:
             self._see_election(timer, term, e)
-        if kind != "other":
-            timer.term = max(timer.term, term)
-        timer.newest_term = max(timer.newest_term, term)
+        if term > timer.term and kind != "other":
+            timer.term = term
+        if term > timer.newest_term:
+            timer.newest_term = term
         timer.quiet_since, timer.outdated = e.time, 0
 
     def see_began(self, call: Call, e: j.Began) -> None:
         timer = self._timers[e.server]
-        timer.newest_term, timer.reset = max(timer.newest_term, call.term), None
+        timer.reset = None
+        if call.term > timer.newest_term:
+            timer.newest_term = call.term
         if 0 < call.term < timer.term:
             timer.outdated += 1
             self._check_silence(timer, call, e)
@@ -108,7 +111,8 @@ class Timers:
         timer.quiet_since, timer.outdated = e.time, 0
         if reply is not None:
             timer.election = timer.reset = None
-            timer.newest_term = max(timer.newest_term, reply.term or 0)
+            if reply.term and reply.term > timer.newest_term:
+                timer.newest_term = reply.term
         if reply is None or not reply.success or e.time > call.sent.time + MAX_REPLY_TIME:
             timer.untroubled_since = e.time
 
