@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from labwatch.state.recording import Change
+from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value
 
 
@@ -33,18 +33,18 @@ class LogLayout(NamedTuple):
 
 def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:
     """Return None if no field holds entries. `first_event` is the number of the oldest event in the journal."""
+    changes = [change for change in changes if change.owner.part == "raft"]
     starts: dict[tuple[int, int], list[Accepted]] = defaultdict(list)  # by server and term
     for start in accepted:
         starts[start.server, start.term].append(start)
     seen: Counter[tuple[Path, str | Key]] = Counter()  # how often each candidate has gained items
     added: dict[tuple[Path, str | Key], dict[tuple[int, int], list[Change]]] = defaultdict(lambda: defaultdict(list))
     for change in changes:
-        if change.owner.part != "raft":
-            continue
+        is_traceable = not change.is_initial and change.origin.event >= first_event  # to a call of Start
         for path, entry, is_single in _last_items(change):
             for step, number in _numbers_in(entry):
                 seen[path, step] += 1
-                if is_single and (change.owner.server, number) in starts and change.origin.event >= first_event:
+                if is_single and is_traceable and (change.owner.server, number) in starts:
                     added[path, step][change.owner.server, number].append(change)
 
     def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, int]:
@@ -59,19 +59,24 @@ def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_even
         numbers = sorted(start.log_index for start in starts[key] if start.event > found[0].origin.event)
         entries = (change.new if change.start is None else change.new[0] for change in found)
         indices += zip(entries, numbers, strict=False)
-    return LogLayout(*best, not any(_leaves_empty(change, best[0]) for change in changes), indices)
+    return LogLayout(*best, not _is_ever_empty(changes, best[0]), indices)
 
 
-def _leaves_empty(change: Change, path: Path) -> bool:
-    """Whether the list at `path` is empty after a change of this list, or of an object around it."""
-    if change.owner.part != "raft" or change.path != path[: len(change.path)]:
-        return False
-    if change.start is not None:
-        return change.path == path and change.length == 0
-    value: Value = change.new
-    for step in path[len(change.path) :]:
-        value = dict(_named_parts(value)).get(step)
-    return value == ()
+def _is_ever_empty(changes: Sequence[Change], path: Path) -> bool:
+    """Whether the list at `path` is empty when Make returns, or after a later edit."""
+    initial: dict[Owner, list[Change]] = defaultdict(list)
+    for change in changes:
+        if change.is_initial:
+            initial[change.owner].append(change)
+        elif change.start is not None and change.path == path and change.length == 0:
+            return True
+    for of in initial.values():
+        value: Value = Object("", fields_after(of))
+        for step in path:
+            value = dict(_named_parts(value)).get(step)
+        if value == ():
+            return True
+    return False
 
 
 def _last_items(change: Change) -> Iterator[tuple[Path, Value, bool]]:

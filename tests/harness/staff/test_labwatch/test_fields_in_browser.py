@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import random
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from labrun.solution.service import find_service
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch import picture
 from labwatch.picture import page, write
+from labwatch.picture.log_layout import Accepted, find_log
 from labwatch.state.recording import Change, Recording
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
 from staff.support import browser
@@ -221,6 +223,22 @@ def test_server_of_lab_3_has_the_fields_of_its_service(chromium, tmp_path):
     evaluate(shown, "picture.choose({ server: 0, time: trial.end })")
     assert any(row.startswith("data {'colour': 'red'}") and "(server.py:" in row for row in rows(shown, "service"))
     assert "'colour'" in rows(shown, "log")[-1]
+
+
+@pytest.mark.parametrize("placeholder", [(), (entry(0),)])
+def test_log_is_what_start_adds_to_whatever_its_names(placeholder):
+    def item(number: int) -> Object:
+        return Object("Item", {"serial": 2, "epoch": number})
+
+    count = len(placeholder)
+    in_make = [change(0, "book", Object("Book", {"rows": ()})), change(0, ("book", "rows"), placeholder, (), start=0)]
+    changes = [
+        *(replace(made, is_initial=True) for made in in_make),
+        change(1, "terms_of_peers", {1: Object("Peer", {"term": 4})}),
+        change(2, ("book", "rows"), (item(4),), (), start=count, length=count + 1, event=5),
+    ]
+    layout = find_log(changes, [Accepted(event=6, server=0, term=4, log_index=31)], first_event=1)
+    assert layout == (("book", "rows"), "epoch", bool(placeholder), [(item(4), 31)])
 
 
 def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
