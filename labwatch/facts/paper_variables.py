@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Literal
 
 from labwatch.facts.code import Variable
@@ -41,7 +41,7 @@ def find_variables(state: StateIndex) -> dict[Name, Variable]:
     putting = {(put.origin.ident, put.index) for put in state.recording.puts}
     for step in state.steps:
         for change in step.changes:
-            for name, fits in _evidence(step, change):
+            for name, fits in _evidence(step, change, state.trial.elections):
                 scores[name][variable_of(change)] += 1 if fits else -1
             if type(change.new) is int and len(change.path) == len(variable_of(change)):
                 scores["applied"][variable_of(change)] += 1 if (change.origin.ident, change.new) in putting else -1
@@ -52,17 +52,14 @@ def find_variables(state: StateIndex) -> dict[Name, Variable]:
     found: dict[Name, Variable] = {}
     for name, pattern in USUAL_NAMES.items():
         named = [variable for variable in existing if re.fullmatch(pattern, plainly(variable[-1]))]
-        ranked = sorted((+scores[name]).items(), key=lambda item: (item[0] not in named, -item[1]))
-        candidates = [
-            *(variable for variable, _ in ranked),
-            *named,
-            *(v for v in in_source.get(name, ()) if v in existing),
-        ]
+        likely = [*named, *(variable for variable in in_source.get(name, ()) if variable in existing)]
+        ranked = sorted((+scores[name]).items(), key=lambda item: (item[0] not in likely, -item[1]))
+        candidates = [*(variable for variable, _ in ranked), *likely]
         found[name] = next((variable for variable in candidates if variable not in found.values()), ())
     return found
 
 
-def _evidence(step: Step, change: Change) -> Iterator[tuple[Name, bool]]:
+def _evidence(step: Step, change: Change, elections: Container[tuple[int, int, int]]) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
     request, answered, new = step.handling, step.answered, change.new
     grows = change.start is not None and len(new) > len(change.old)
@@ -76,6 +73,8 @@ def _evidence(step: Step, change: Change) -> Iterator[tuple[Name, bool]]:
         return
     if step.is_in("Snapshot"):
         yield "base", type(change.old) is int and new > change.old
+    if (step.owner.server, step.owner.incarnation, new) in elections and not request and change.old == new - 1:
+        yield "term", True
     if request:
         yield "term", new == request.term
     if request and request.kind == "vote" and request.answer.votegranted and new >= 0:
