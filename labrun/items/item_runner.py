@@ -265,7 +265,8 @@ class LabTestRunner(ItemRunner):
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
         """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""
-        if self._count(Kind.of(self.node.test, "paper", rules.broken[0].rule)) > 1:
+        is_recordable = self.settings.sim and not self.settings.isolate
+        if not is_recordable or self._count(Kind.of(self.node.test, "paper", rules.broken[0].rule)) > 1:
             return ()
         self._cancel_timeout()
         self.execution.record_changes(self._lab_test(), None)
@@ -308,7 +309,8 @@ class LabTestRunner(ItemRunner):
         if self.settings.trials > 1 and number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
             self.execution.journal = None
         elif self.settings.sim and self.execution.trial and cause_of(error) not in COSTLY:  # which takes too long
-            self._cancel_timeout()
+            if not self.settings.isolate:  # a submission in its own processes may behave differently the second time
+                self._cancel_timeout()
             self.execution.record_changes(self._lab_test(), error)
         if self.settings.which_half and self.execution.service and self.execution.trial and number == 1:
             self._cancel_timeout()

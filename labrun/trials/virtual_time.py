@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun import HOME, LAB
 from labrun.lab_files import REFERENCE_SERVICE_FILES
+from labrun.record import cause_of
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts
 from labrun.trials.simulated_world import (
@@ -113,7 +114,9 @@ class VirtualTrial(WorldTrial):
         try:
             yield
         finally:
-            self.recording, self._recorder = recorder.finish(sys.exception()), None
+            error = sys.exception()  # a failure of the lab may have passed through the solution, too
+            self.recording = recorder.finish(error if error is not None and cause_of(error) == "died" else None)
+            self._recorder = None
 
     def _is_recorded(self, path: str) -> bool:
         """Whether a file belongs to the solution, or to the reference service, on which a service may be based."""

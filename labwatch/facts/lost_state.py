@@ -63,7 +63,7 @@ def removed_entries(state: StateIndex, variables: Variables) -> Iterator[Fact]:
             before, after = (state.value(step.owner, log, p) for p in positions) if is_at_end else ((), ())
             if isinstance(before, tuple) and isinstance(after, tuple) and before[-1:] != after[-1:]:
                 last, leader = known.handling.last, known.handling.sent.server
-                [*_, added], [removed, *_] = state.facts(known.of(log)), state.facts(c for c in changes if c.old)
+                added, removed = state.facts([known.of(log)[-1], next(change for change in changes if change.old)])
                 yield replace(removed, text=f"{removed.text}, for a message that ends at index {covered}")
                 yield replace(added, text=f"{added.text}, for server {leader}'s entries up to index {last}")
                 return
@@ -96,9 +96,8 @@ def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
             last = next(iter(state.last_changes(old, [variable], crash)), None)
             if first is None or last is None or last.time > crash - SAVING_TIME:
                 continue
-            if state.value(old, variable, state.position[last] + 1) != state.value(
-                owner, variable, state.position[first] + 1
-            ):
+            before, after = (state.value(c.owner, variable, state.position[c] + 1) for c in (last, first))
+            if before != after:
                 yield from state.facts([last, first])
                 yield from last_save(state, old, crash)
                 if first.old is ABSENT:  # nothing has replaced the constructor's value

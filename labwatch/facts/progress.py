@@ -1,6 +1,7 @@
 """The facts behind a cluster that makes no progress: the first stage that has stopped, and the condition that holds it.
 
 The stages are an election, replication to each follower, the leader's commit, the followers' commit, and applying.
+A log that is too large has stopped being trimmed.
 """
 
 from __future__ import annotations
@@ -26,10 +27,8 @@ class Progress:
     def __init__(self, state: StateIndex, variables: Variables) -> None:
         self._state, self._trial, self._variables = state, state.trial, variables
         servers = state.trial.servers
-        changed = (
-            time for known in servers.values() for time, _ in known.connected if time < state.end - SETTLING_TIME
-        )
-        self._since = max(state.end - LAST_PHASE, max(changed, default=0.0))
+        faults = (time for known in servers.values() for time, _ in known.connected)
+        self._since = max([0.0, state.end - LAST_PHASE, *(t for t in faults if t < state.end - SETTLING_TIME)])
         self._connected = {
             server: Owner("raft", server, len(known.starts))
             for server, known in sorted(servers.items())
@@ -211,7 +210,7 @@ def log_not_trimmed(state: StateIndex, variables: Variables) -> Iterator[Fact]:
     service = owner._replace(part="service")
     yield from state.stalled(service, state.code.uses("Snapshot"), max(since, state.end - LAST_PHASE))
     for decision in [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end][-1:]:
-        yield state.decided(decision, f"was given a snapshot up to index {made[-1].index}: " if made else "")
+        yield state.decided(decision, f"was given a snapshot up to index {made[-1].index}; " if made else "")
     trims = [c for c in state.changes[owner] if concerns(c, variables["log"]) and c.start is not None and c.old]
     yield from state.facts(trims[-1:] or state.last_changes(owner, [variables["log"]]))
     yield from state.facts(state.last_changes(owner, [variables["base"]]))

@@ -108,7 +108,7 @@ class Recorder:
         return make_and_follow
 
     def finish(self, error: BaseException | None) -> Recording:
-        """End the recording. `error` is the exception that has ended the trial."""
+        """End the recording. `error` is the solution's exception, if one has ended the trial."""
         self._stop()
         while error is not None and self.recording.raised is None:
             self.recording.raised = _attributes_of_error(error).get(_RAISE)
