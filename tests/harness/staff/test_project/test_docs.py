@@ -80,7 +80,9 @@ def test_console_example_prints_the_documented_output(
 
 
 def test_documented_options_exist() -> None:
-    known = {*options.OPTIONS, *re.findall(r"--[a-z-]+", (REPOSITORY / "labgrade/__main__.py").read_text())}
+    known = set(options.OPTIONS)
+    for command in ("labgrade", "tests/harness/staff/tools/mutation"):
+        known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
     known |= {"--help", "--markers", "--junitxml", "--no-summary", "--dist", "--timeout-method"}  # of pytest
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
