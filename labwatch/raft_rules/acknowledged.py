@@ -39,6 +39,7 @@ class Acknowledged:
         self._acknowledged: dict[int, _Acknowledgement] = {}
         self._leader_term: dict[int, int] = defaultdict(int)  # the highest term of a leader that has reached it
         self._newest_call: dict[int, int] = defaultdict(int)  # the number of the newest request of a leader
+        self._may_have_snapshot: set[int] = set()  # of which the rules do not know the index
         self._sizes: dict[int, int] = defaultdict(int)  # of its saved state, in bytes
         self._losses: dict[int, j.Start | j.Saved] = {}  # its last restart, or the last time that its state shrank
 
@@ -58,6 +59,8 @@ class Acknowledged:
             self._leader_term[e.server] = call.term
         if e.call > self._newest_call[e.server]:
             self._newest_call[e.server] = e.call
+        if call.is_unreadable:
+            self._may_have_snapshot.add(e.server)
 
     def see_acknowledgement(self, call: Call, index: int, e: j.Delivered) -> None:
         known = self._acknowledged.get(call.sent.to)
@@ -78,7 +81,9 @@ class Acknowledged:
                 known.refusals.clear()
             return
         is_fresh = known.event.number < call.sent.number and e.call == self._newest_call[server]
-        if reply.success is None or reply.term != call.term or not is_fresh or call.args.says_more:
+        if reply.success is None or reply.term != call.term or not is_fresh:
+            return
+        if server in self._may_have_snapshot or self._cluster.calls_other_methods:
             return
         if self._cluster.snapshot_of[server] < previous == known.index and self._cluster.term_sent[server] <= call.term:
             known.refusals.append(e)
@@ -90,7 +95,11 @@ class Acknowledged:
         known, last = self._acknowledged.get(e.server), args.lastlogindex
         if known is None or last is None or not self._logs.trusts_last_log_index:
             return
-        if last < known.index and self._leader_term[e.server] == known.term < term:
+        if (
+            last < known.index
+            and not self._cluster.calls_other_methods
+            and self._leader_term[e.server] == known.term < term
+        ):
             self._report(e.server, known, f"asked for votes with LastLogIndex {last}", e)
 
     def _report(self, server: int, known: _Acknowledgement, action: str, e: j.OfCall) -> None:

@@ -6,6 +6,7 @@ nextIndex and retry". If it does so only in Start, the follower stays behind for
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from dataclasses import dataclass
 
@@ -36,12 +37,12 @@ class CatchingUp:
         self._logs = logs
         self._applying = applying
         self._findings = findings
-        self._may_have: dict[int, int] = defaultdict(int)  # by server: the highest entry that it has sent or received
+        self._may_have: dict[int, float] = defaultdict(int)  # by server: the highest entry that it has sent or received
         self._series: dict[tuple[Leader, int], _Series] = {}  # by leader and follower
 
     def see_began(self, call: Call, e: j.Began) -> None:
-        """Note a request of a leader that has entries or a snapshot."""
-        last = call.args.last or call.args.lastincludedindex or 0
+        """Note a request of a leader that may have entries or a snapshot."""
+        last = math.inf if call.is_unreadable else call.args.last or call.args.lastincludedindex or 0
         for server in (e.server, call.sent.server):
             if last > self._may_have[server]:
                 self._may_have[server] = last
@@ -79,7 +80,7 @@ class CatchingUp:
         server, previous = call.sent.to, call.args.prevlogindex or 0
         if not self._logs.trusts_indices or self._cluster.calls_other_methods or call.args.says_more:
             return 0
-        if (reply.term or call.term) != call.term or server == leader.server:
+        if (reply.term or call.term) != call.term or server == leader.server or self._may_have[server] == math.inf:
             return 0
         if reply.success is False and previous > self._cluster.snapshot_of[server]:
             is_unapplied = self._applying.covered(server) < min(previous, call.args.leadercommit or 0)
@@ -92,7 +93,7 @@ class CatchingUp:
         """Whether the leader is sending entries to this follower, or has not ended the round of the first heartbeat."""
         for call in self._cluster.calls.values():
             if call.leader is heartbeat.leader:
-                if call.sent.to == heartbeat.sent.to and call.args.entries != []:
+                if call.sent.to == heartbeat.sent.to and (call.args.entries != [] or call.is_unreadable):
                     return True
                 if (
                     abs(call.sent.time - series.first.time) <= MAX_ROUND

@@ -57,6 +57,11 @@ class Call(msgspec.Struct):
     ended: j.Ended | None = None
     newer_term: int = 0  # the receiver's term when the handler began, if it is known to be newer than the request's
 
+    @property
+    def is_unreadable(self) -> bool:
+        """Whether a request of a leader may bring entries or a snapshot in fields that the rules do not know."""
+        return self.args.says_more or (self.args.last is None and self.args.lastincludedindex is None)
+
 
 class Cluster:
     """The servers and their messages. An instance is a server with its incarnation."""

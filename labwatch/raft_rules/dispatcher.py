@@ -195,7 +195,7 @@ class Dispatcher:
         if call.kind in ("append", "install"):
             self._applying.see_began(call, e)
             self._acknowledged.see_began(call, e)
-            if call.args.entries != []:
+            if call.args.entries != [] or call.args.says_more:
                 self._catching_up.see_began(call, e)
         if cluster.term_sent[e.server] > call.term > 0 and call.kind in PAPER_KINDS:
             call.newer_term = cluster.term_sent[e.server]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterable
+from dataclasses import make_dataclass
 from pathlib import Path
 
 import pytest
@@ -150,6 +151,15 @@ def test_leader_may_wait_for_a_call(trial: FakeTrial, to: int, args: object) -> 
             trial.send(0, to, args, PlainReply)
         heartbeats(trial, 2, 1)
     assert not warned(trial)
+
+
+@pytest.mark.parametrize("method", ["AppendEntries", "InstallSnapshot"])
+@pytest.mark.parametrize("to", [1, 2])
+def test_follower_may_have_a_snapshot_from_unknown_fields(trial: FakeTrial, method: str, to: int) -> None:
+    args = make_dataclass("Args", [("Blob", bytes, b"")], bases=(AppendEntriesArgs,))
+    trial.call(0, to, args(1, 0, 5, 1, Blob=b"s"), PlainReply(1, True), method=method, lost="reply dropped")
+    heartbeats(trial, to, 20)
+    assert not (trial.broken or warned(trial))
 
 
 def test_follower_with_all_entries_may_refuse_heartbeats(trial: FakeTrial) -> None:
