@@ -76,3 +76,4 @@ class Policy:
     scoring: Scoring
     points: dict[str, float]  # of each graded test
     hunt_cost: float = 0.0  # 0 without a hunt
+    counts_extended_rules: bool = False

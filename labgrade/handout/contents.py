@@ -71,7 +71,8 @@ class Rules:
     @classmethod
     def of(cls, g: Grading, tests: Sequence[str]) -> Rules:
         points = {test: g.worth(test) for test in tests}
-        return cls(in_words(g, tests), tests, Policy(g.mode, g.paper, g.scoring, points, g.hunt_cost if g.hunt else 0))
+        policy = Policy(g.mode, g.paper, g.scoring, points, g.hunt_cost if g.hunt else 0, g.extended_rules == "count")
+        return cls(in_words(g, tests), tests, policy)
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
-from labrun.check.results import Results, Tally
+from labrun.check.results import Flaw, Results, Tally
 from labrun.lab_files import HOME, MANIFEST
 from labrun.scoring import Counted, Policy, cost_of_hunt
 
@@ -29,6 +29,7 @@ class Estimate:
     points: float
     most: float
     not_run: tuple[str, ...]  # tests without a trial, which count as 0
+    has_lost: bool  # whether the trials so far have cost points
     lacks_hunt: bool  # whether a hunt that can cost points has not run
 
 
@@ -38,10 +39,13 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
     hunt = results.tally(HUNT, f"TestHunt{part}")
+    in_hunt: list[Flaw] = ["failure", *_rules(policy)]
+    cost = cost_of_hunt(points, policy.hunt_cost) if hunt.count(in_hunt) else 0
     return Estimate(
-        round(points - (cost_of_hunt(points, policy.hunt_cost) if hunt.findings else 0), 2),
+        round(points - cost, 2),
         round(sum(policy.points[test] for test in graded), 2),
         tuple(test for test, share in shares.items() if share is None),
+        has_lost=bool(cost) or any(share is not None and share < 1 for share in shares.values()),
         lacks_hunt=bool(policy.hunt_cost and points and not hunt.trials),
     )
 
@@ -60,10 +64,23 @@ def _share(policy: Policy, results: Results, test: str) -> float | None:
 
 
 def _count(policy: Policy, tallies: Sequence[Tally]) -> Counted:
-    """Count trials as the grader would, which may not look for races, and may not fail a broken rule."""
-    trials = sum(t.trials for t in tallies)
-    failed = sum(
-        t.failed + t.races * (policy.mode == "race") + t.broke_rules * (policy.paper == "fail") for t in tallies
-    )
-    warned = any(t.warned or (t.broke_rules and policy.paper == "warn") for t in tallies)
-    return Counted(trials, trials - failed, warned)
+    """Count trials as the grader would."""
+    trials = sum(tally.trials for tally in tallies)
+    failed = sum(tally.count(_failing(policy)) for tally in tallies)
+    return Counted(trials, trials - failed, any(tally.count(_warning(policy)) for tally in tallies))
+
+
+def _rules(policy: Policy) -> list[Flaw]:
+    return ["rule", "extended rule"] if policy.counts_extended_rules else ["rule"]
+
+
+def _failing(policy: Policy) -> list[Flaw]:
+    """Return the flaws for which the grader fails a trial."""
+    races: list[Flaw] = ["race"] if policy.mode == "race" else []
+    return ["failure", *races, *(_rules(policy) if policy.paper == "fail" else ())]
+
+
+def _warning(policy: Policy) -> list[Flaw]:
+    """Return the flaws that the grader takes for a warning."""
+    extended: list[Flaw] = ["extended warning"] if policy.counts_extended_rules else []
+    return ["warning", *extended, *(_rules(policy) if policy.paper == "warn" else ())]

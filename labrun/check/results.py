@@ -2,15 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import Literal
 
 import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, Check, Part
 from labrun.record import LAB_WARNING, Record, without_numbers
+from labwatch.raft_rules import EXTENDED_RULES
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
+
+Flaw = Literal["failure", "race", "rule", "extended rule", "warning", "extended warning"]
+"""The worst thing in a trial. All but the first have passed the lab's own checks, and a policy says what they cost."""
+
+FINDINGS: tuple[Flaw, ...] = ("failure", "race", "rule", "extended rule")
+
+
+def flaw_of(record: Record) -> Flaw | None:
+    if record.cause == "paper":
+        return "extended rule" if EXTENDED_RULES.issuperset(record.broken_rules or [""]) else "rule"
+    if not record.passed:
+        return "race" if record.cause == "race" else "failure"
+    if kinds := {warning.partition(":")[0] for warning in record.warnings}:
+        return "extended warning" if kinds <= EXTENDED_RULES else "warning"
+    return None
 
 
 @dataclass(frozen=True)
@@ -39,15 +57,15 @@ class Tally:
 
     next_seed: int
     trials: int = 0
-    failed: int = 0  # by the lab's own checks
-    races: int = 0  # passed these checks, but had a data race
-    broke_rules: int = 0  # passed these checks, but broke a rule of the paper
-    warned: int = 0  # passed with a warning that can cost points
+    flaws: dict[Flaw, int] = field(default_factory=dict)  # how many trials had each
     seconds: float = 0.0  # of real time, for all trials
+
+    def count(self, flaws: Iterable[Flaw]) -> int:
+        return sum(self.flaws.get(flaw, 0) for flaw in flaws)
 
     @property
     def findings(self) -> int:
-        return self.failed + self.races + self.broke_rules
+        return self.count(FINDINGS)
 
 
 @dataclass(frozen=True)
@@ -82,14 +100,11 @@ class Results:
         tally.trials += outcome.scenarios or 1
         tally.seconds += record.elapsed
         if record.passed:
-            tally.warned += bool(record.warnings)
             self._add_warnings(part, outcome)
-        else:
-            if not tally.findings:
-                self.findings.append(Finding(part.name, check.name, record, outcome.text or record.message))
-            tally.races += record.cause == "race"
-            tally.broke_rules += record.cause == "paper"
-            tally.failed += record.cause not in ("race", "paper")
+        elif not tally.findings:
+            self.findings.append(Finding(part.name, check.name, record, outcome.text or record.message))
+        if flaw := flaw_of(record):
+            tally.flaws[flaw] = tally.flaws.get(flaw, 0) + 1
         self.unchecked = list(dict.fromkeys([*self.unchecked, *record.unchecked]))[:MAX_KEPT]
 
     def _add_warnings(self, part: Part, outcome: Outcome) -> None:

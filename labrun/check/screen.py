@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from labrun.check.checks import HUNT, ISOLATED, REAL, Check, Part
@@ -16,7 +16,7 @@ from labrun.parts import part_of
 from labrun.scoring import Policy
 from labrun.trials_table import counted, table
 
-MAX_NAMES = 2  # of tests in a sentence
+MAX_NAMES = 3  # of tests in a sentence
 MAX_WARNINGS = 2  # that are shown
 MIN_FINDING = 9  # rows that a finding gets, however many notes there are
 WAYS = {
@@ -52,7 +52,7 @@ class Screen:
     def lines(self, width: int, height: int) -> list[str]:
         """Return the lines below the title. They take at most `height` rows, unless that is very little."""
         top = [*self._table(), *wrap("\n".join(self._points()), width)] if self.policy else self._table()
-        command = ["next:", self._next_command()]
+        command = self._next_step()
         room = height - count_rows([*top, *command], width)
         notes = [row for note in self._notes() for row in wrap(note, width)]
         notes = first_rows(notes, width, max(room - MIN_FINDING * bool(self.finding), 1))
@@ -61,6 +61,8 @@ class Screen:
 
     def progress(self, part: Part) -> str:
         """Say what has run in a part so far."""
+        if any(job.is_repetition for job in self.runner.planner.busy):
+            return f"what failed in {part.title} before your change"
         return f"{part.title}: " + ", ".join(f"{check.name} {self._cell(part, check)}" for check in self.runner.checks)
 
     # --- the table ---
@@ -110,9 +112,11 @@ class Screen:
             yield f"estimate: {points:g} of {most:g} points, from the trials that have run"
             if not_run := [test for e in every for test in e.not_run]:
                 worth = sum(policy.points[test] for test in not_run)
-                yield f"* not run yet, and worth {worth:g} more: {_some(not_run)}"
+                yield f"not run yet, and worth {worth:g} more points: {_some(_by_part(not_run, policy.points))}"
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
-                yield f"* the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
+                yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
+            if self.finding and not any(e.has_lost for e in every):
+                yield "the finding below costs no points, but it shows a real mistake"
 
     # --- below the table ---
 
@@ -121,22 +125,21 @@ class Screen:
         if finding is None:
             return []
         record = finding.record
-        where = f"a hunt in {finding.part}" if finding.check == HUNT.name else f"{record.test} {WAYS[finding.check]}"
         screen = fit_failure(record.changed(repeat=""), finding.text, width, room + 2)  # without a section "repeat"
         causes = [" likely causes ".center(width, "-"), *screen.causes] if screen.causes else []
-        return [f" first finding: {where} ".center(width, "-"), *screen.message, *screen.facts, *causes]
+        return [f" first finding: {_where(finding)} ".center(width, "-"), *screen.message, *screen.facts, *causes]
 
     def _notes(self) -> Iterator[str]:
         runner, results = self.runner, self.runner.results
         yield from (f"could not run {error}" for error in runner.errors[:1])
         yield from self._warnings()
-        yield from (f"not checked: {reason}" for reason in results.unchecked)
+        yield from (f"paper: {reason}" for reason in results.unchecked)
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
         if runner.unjudged:
             yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
-        if runner.repaired and not self.finding:
-            yield f"passes now: {_some([finding.record.test for finding in runner.repaired])}, as it failed last time"
+        if runner.repaired:
+            yield f"failed before your change, and passes now: {_some([_where(f) for f in runner.repaired])}"
         if gaps := self._gaps():
             yield f"did not {'run' if self.is_interrupted else 'fit into the time'}: {'; '.join(gaps)}"
 
@@ -166,18 +169,34 @@ class Screen:
                 gaps.append(part.title if self._verdict(part) == "not run" else f"{part.title} {', '.join(missing)}")
         return gaps
 
-    def _next_command(self) -> str:
+    def _next_step(self) -> list[str]:
+        """Return the verdict with the purpose of the next command, and this command."""
         if self.finding:
-            return self.finding.record.repeat
+            return ["Not done. Next, repeat the failure to see its full report:", self.finding.record.repeat]
         if warnings := self._selected_warnings():
-            return warnings[0].repeat
+            return ["Nothing failed, but there is a warning. Next, see it again:", warnings[0].repeat]
+        again = ["pytest", *self.selection, *self.solution_options]
         if self._gaps() or self.runner.errors:
-            return shell.join(["pytest", *self.selection, *self.solution_options, "--check"])
+            return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, "--check"])]
+        done = "Done, as far as these checks can tell."
         if self.next_part:
-            return shell.join(["pytest", "-m", self.next_part, *self.solution_options, "--sim"])
-        if REAL.name not in [check.name for check in self.runner.checks]:
-            return shell.join(["pytest", *self.selection, *self.solution_options])  # on real threads
-        return shell.join(["pytest", *self.selection, *self.solution_options, "--check", "600"])
+            command = ["pytest", "-m", self.next_part, *self.solution_options, "--sim"]
+            return [f"{done} Next, write part {self.next_part}:", shell.join(command)]
+        if self.policy is None:
+            return [f"{done} Last, try real threads once:", shell.join([*again, "-q"])]
+        return [f"{done} To search for rarer mistakes:", shell.join([*again, "--check", "600"])]
+
+
+def _where(finding: Finding) -> str:
+    if finding.check == HUNT.name:
+        return f"a scenario of the hunt in {finding.part}"
+    return f"{finding.record.test} {WAYS[finding.check]}"
+
+
+def _by_part(tests: Sequence[str], graded: Collection[str]) -> list[str]:
+    """Name a part in place of its tests if these are all of its graded tests."""
+    begun = {part_of(test) for test in graded if test not in tests} | {""}
+    return list(dict.fromkeys(test if part_of(test) in begun else part_of(test) for test in tests))
 
 
 def _points_cell(e: Estimate) -> str:

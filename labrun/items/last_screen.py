@@ -35,7 +35,8 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
         message = [row for row in wrap(first.replace("\n", " ") + rest, width) if row.strip()]
     facts = _fit_facts(record.facts, width, room - min(len(message), MIN_MESSAGE - 1))
     room -= count_rows(facts, width)
-    all_causes = wrap("\n".join(record.causes), width) if record.causes else []
+    news = [cause for cause in record.causes if not (record.cause == "paper" and cause.endswith(record.message))]
+    all_causes = wrap("\n".join(news), width) if news else []
     causes = first_rows(all_causes, width, room - 1 - count_rows(message[:MIN_MESSAGE], width))
     room -= count_rows(causes, width) + bool(causes)
     return LastScreen(first_rows(message, width, room) or message[:1], facts, causes, causes == all_causes)

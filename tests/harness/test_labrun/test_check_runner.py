@@ -125,7 +125,7 @@ def test_correct_solution_gets_every_check_in_every_part_within_the_time() -> No
     assert 110 < machine.now < 125
     assert (machine.most_open, machine.open) == (2, [])
     assert text.count("nothing found") == 3
-    assert text.endswith("next:\npytest -m 2D --raft my.py --sim")
+    assert text.endswith("Next, write part 2D:\npytest -m 2D --raft my.py --sim")
     assert len(set(machine.trials())) == len(machine.trials())
     assert [job.part.name for job in machine.jobs] == sorted(job.part.name for job in machine.jobs)
     assert list(dict.fromkeys(job.check.name for job in machine.jobs)) == ["tests", "hunt", "race", "isolated"]
@@ -195,7 +195,7 @@ def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
 
 
 def test_warnings_and_unchecked_rules_are_shown_once() -> None:
-    found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("votes: no field",)}  # noqa: E731
+    found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("not checked: votes",)}  # noqa: E731
     screen = Machine(found).check(20)
     assert screen.finding is None
     assert (text_of(screen).count("warning: server 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
@@ -254,7 +254,7 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
     second = Machine(results=reloaded(first.results, "another"), **({} if is_repaired else {"verdict": first.verdict}))
     text = text_of(second.check())
     assert second.trials()[0] == ("race", "TestY2B", 1)
-    assert ("passes now: TestY2B" in text, "FAILED" in text, second.now > 100) == (
+    assert ("passes now: TestY2B with the race detector" in text, "FAILED" in text, second.now > 100) == (
         is_repaired,
         not is_repaired,
         is_repaired,
@@ -272,7 +272,21 @@ def test_damaged_cache_is_ignored() -> None:
 def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
     text = text_of(Machine(fails("isolated", "TestX2B"), policy=POLICY).check())
     assert "estimate: 50 of 90 points" in text
-    assert "* not run yet, and worth 30 more: TestX2C, TestY2C and 1 more" in text
+    assert "not run yet, and worth 30 more points: 2C\n" in text
+    assert "costs no points" not in text
+
+
+def test_finding_that_costs_no_points_says_so() -> None:
+    assert "costs no points" in text_of(Machine(fails("hunt", "TestHunt2A", cause="paper"), policy=POLICY).check())
+
+
+@pytest.mark.parametrize("counts", [False, True])
+def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool) -> None:
+    results = Results("version", 1)
+    results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
+    results.add(PARTS[0], TESTS, Outcome(record_of("TestY2A", warnings=("constant election timeout: server 0",))))
+    policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=counts)
+    assert estimate(policy, results, "2A", ["TestX2A", "TestY2A"]).points == (9 if counts else 20)
 
 
 @pytest.mark.parametrize(

@@ -46,7 +46,7 @@ def test_failure_is_shown_with_a_command_that_repeats_it(lab: Lab) -> None:
         ]
     )
     assert result.outlines[-2:] == [
-        "next:",
+        "Not done. Next, repeat the failure to see its full report:",
         f"pytest -m 2A -k TestReElection2A --raft {BROKEN}/needs_all_votes.py --sim --paper --seed 1",
     ]
 
@@ -54,7 +54,7 @@ def test_failure_is_shown_with_a_command_that_repeats_it(lab: Lab) -> None:
 @pytest.mark.release
 def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> None:
     result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
-    result.stdout.fnmatch_lines(["only with one seed*", "next:", "pytest -m 2A -k TestRare2A * --seed 3"])
+    result.stdout.fnmatch_lines(["only with one seed*", "Not done*", "pytest -m 2A -k TestRare2A * --seed 3"])
     result = lab.run_quick(*CHECK, source=f"{FAILS_RARELY}# a change\n")  # its own seeds are random
     result.stdout.fnmatch_lines(["2A * 1 (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
 
@@ -106,7 +106,7 @@ def test_ctrl_c_shows_the_results_so_far(tmp_path: Path) -> None:
         output = run.stdout.read()
     assert run.returncode == pytest.ExitCode.INTERRUPTED
     assert "until Ctrl-C" in output
-    assert output.endswith("next:\npytest -m 2A --check\n")
+    assert output.endswith("checks:\npytest -m 2A --check\n")
 
 
 @pytest.mark.release
