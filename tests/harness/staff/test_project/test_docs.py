@@ -33,6 +33,7 @@ ALL = "\n".join(PAGES.values())
 FLAT = " ".join(ALL.split())
 
 HALF = (GALLERY / "half_the_votes_are_enough.py").read_text()
+ONE_WRONG_LINE = (REPOSITORY / "raft/raft.py").read_text().replace("self.votes > len", "self.votes >= len")
 RACY = """
 import raft.raft as base
 
@@ -69,7 +70,7 @@ def test_console_example_prints_the_documented_output(
     page: str, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "skeleton.py").write_text((REPOSITORY / "raft/skeleton.py").read_text())
-    (tmp_path / "myraft.py").write_text(RACY if page == "races.md" else HALF)
+    (tmp_path / "myraft.py").write_text({"races.md": RACY, "README.md": ONE_WRONG_LINE}.get(page, HALF))
     monkeypatch.setenv("COLUMNS", "80")
     run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
     printed = run.stdout + run.stderr
