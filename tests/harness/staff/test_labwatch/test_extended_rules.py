@@ -159,7 +159,7 @@ def test_follower_may_have_a_snapshot_from_unknown_fields(trial: FakeTrial, meth
     args = make_dataclass("Args", [("Blob", bytes, b"")], bases=(AppendEntriesArgs,))
     trial.call(0, to, args(1, 0, 5, 1, Blob=b"s"), PlainReply(1, True), method=method, lost="reply dropped")
     heartbeats(trial, to, 20)
-    assert not (trial.broken or warned(trial))
+    assert (trial.broken, warned(trial)) == ([], [])
 
 
 def test_follower_with_all_entries_may_refuse_heartbeats(trial: FakeTrial) -> None:
