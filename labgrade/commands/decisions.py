@@ -9,10 +9,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.wording import listed, shown
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import Status
-from labgrade.store.grades_folder import (
-    read_grading,
-    read_submissions,
-)
+from labgrade.store.grades_folder import read_grading, read_submissions
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
@@ -51,9 +48,7 @@ def accept(out: Path, names: Sequence[str]) -> None:
     accepted = {}
     for s in (find_stored(out, name, roster) for name in names):
         if not (status := _open_status(s, roster)):
-            raise GradingError(
-                f"the class list has {s.name} neither as a draft nor as no submission: nothing to accept"
-            )
+            raise GradingError(f"{s.name} is neither a draft nor withdrawn in the class list: nothing to accept")
         accepted[s.name] = s.deciding(removed=False, answered_status=status)
     print(f"accepted {listed(list(accepted))}; `remove` leaves a submission out")
     return_class(out, roster, list(accepted.values()))
@@ -70,10 +65,17 @@ def assign(out: Path, name: str, student: str) -> None:
     roster = load_roster(out)
     s = find_stored(out, name, roster)
     called = Lookup(roster).called(student) if roster else []
-    if senders := _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)}):
+    senders = _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)})
+    if not senders.items() <= set(s.decisions.senders):
         print(f"{listed(list(senders))} is from the user {min(senders.values())} from now on")
-        return_class(out, roster, [s.deciding(senders=tuple((dict(s.decisions.senders) | senders).items()))])
+        all_senders = dict(s.decisions.senders) | senders
+        return_class(out, roster, [s.deciding(senders=tuple(all_senders.items()), assigned="")])
         return
+    read = NameReader(roster, [s])
+    for file in read.unclear_files(s):
+        if all(reading.platform for reading in read.remaining(file)):
+            numbers = " or ".join(reading.id for reading in read.remaining(file))
+            raise GradingError(f"{shown(file)} is from the user {numbers}: write one of these numbers")
     if not roster:
         raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
     found = {x.who: x.label_with_row for x in called}
@@ -85,15 +87,7 @@ def assign(out: Path, name: str, student: str) -> None:
 
 
 def _senders(s: Submission, roster: Roster | None, numbers: Collection[str]) -> dict[str, str]:
-    """The files of a submission whose names have several readings, each with the one of `numbers` that it may have.
-
-    Raises GradingError if such a file is certainly from a platform, and still has no sender.
-    """
+    """The files of a submission whose names have several readings, each with the one of `numbers` that it may have."""
     read = NameReader(roster, [])  # without earlier decisions, which the staff may correct
-    unclear = {path.name: names for path in s.paths if len(names := read.remaining(path.name)) > 1}
-    senders = {file: name.id for file, names in unclear.items() for name in names if name.id in numbers}
-    for file in () if senders else NameReader(roster, [s]).unclear_files(s):
-        if all(name.platform for name in unclear[file]):
-            choices = " or ".join(name.id for name in unclear[file])
-            raise GradingError(f"{shown(file)} is from the user {choices}: write one of these numbers")
-    return senders
+    unclear = {path.name: readings for path in s.paths if len(readings := read.remaining(path.name)) > 1}
+    return {file: reading.id for file, readings in unclear.items() for reading in readings if reading.id in numbers}

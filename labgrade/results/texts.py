@@ -84,7 +84,7 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
     """All lines that a student reads about a submission, or about one of its tests."""
     g = on_class_scale(g)
     who = f"{g.name} ({g.names})" if g.names else g.name
-    score = "no score" if could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
+    score = "no score" if g.withheld or could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
     lines = [f"{who}: {score}", *describe_submission(g)]
     for t in g.tests if not g.reason else ():
         if test in ("", t.test):

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from labgrade.base.policy import Grading
-from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed, shown_path
 from labgrade.platforms import PLATFORMS
+from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores
 from labgrade.results.feedback_files import write_feedback
@@ -20,6 +20,7 @@ from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, sc
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matching import Matches
+from labgrade.students.open_questions import questions_about_groups
 from labgrade.students.roster import Roster, Student
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.similar_submissions import alike
@@ -134,14 +135,18 @@ def _write_for_class_list(
             )
         else:
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
-    lines = [f"upload {file}: {what}", *excused]
-    if locked := list(filter(column.is_locked, cells)):
+    return [f"upload {file}: {what}", *excused, *_notes_on_skipped_rows(platform, column, cells)], by_hand
+
+
+def _notes_on_skipped_rows(platform: Platform, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
+    """Name the students whose scores the platform's import will skip."""
+    lines = []
+    if locked := ", ".join(_with_identifier(student) for student in cells if column.is_locked(student)):
         lines.append(
-            f"{platform.title} will skip the scores of {', '.join(map(_with_identifier, locked))}, because their "
-            "grades are locked or overridden in its gradebook. Unlock them first, or the feedback will differ"
+            f"{platform.title} will skip the scores of {locked}, because their grades are locked or overridden in its "
+            "gradebook. Unlock them first, or their feedback will show another score than the gradebook"
         )
-    zeros = [_with_identifier(student) for student, cell in cells.items() if cell == "0"]
-    return [*lines, *platform.advice_on_zeros(zeros)], by_hand
+    return lines + platform.advice_on_zeros([_with_identifier(x) for x, cell in cells.items() if cell == "0"])
 
 
 def _with_identifier(student: Student) -> str:
@@ -178,26 +183,6 @@ def _questions(results: ClassResults) -> Iterator[str]:
     if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
         yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
-        yield from questions_about_lateness(
-            [results.submissions[g.name] for g in results.grades.values() if not g.withheld], results.matches
-        )
-    if groups := [name for name, s in results.submissions.items() if _may_be_of_unknown_group(s, results.matches)]:
-        yield (
-            f"{listed(groups)}: the name in the file is not the student's. If it is a group's, pass the current "
-            "groups to `return` with --groups, so that all members get the score. Otherwise `assign` it"
-        )
-
-
-def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
-    """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
-    authors = matches.authors.get(s.name, ())
-    if not s.platform or s.platform.numbers_groups or s.decisions.assigned or s.name in matches.named_after_group:
-        return False
-    return bool(authors) and not any(_is_spelled(student, s.student) for student in authors)
-
-
-def _is_spelled(student: Student, name: str) -> bool:
-    """Whether a name in a file from Canvas is a student's. Only Canvas's own list must have all of its words."""
-    if student.canvas_id and student.name:
-        return letters(name) in map("".join, replace(student, ids=(), email="").names_in_files)
-    return not student.name or any(word in letters(name) for word in words(student.name))
+        settled = [results.submissions[name] for name, g in results.grades.items() if not g.withheld]
+        yield from questions_about_lateness(settled, results.matches)
+    yield from questions_about_groups(results.submissions.values(), results.matches)

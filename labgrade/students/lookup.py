@@ -51,12 +51,15 @@ class Lookup:
         self._by_letters: dict[str, list[Student]] = defaultdict(list)
         self._by_group: dict[str, list[Student]] = defaultdict(list)
         self._by_group_cell: dict[str, list[Student]] = defaultdict(list)  # Canvas writes "team1" for "Team 1"
+        self._by_user_number: dict[str, list[Student]] = defaultdict(list)
         self._has_user_numbers = any(student.canvas_id for student in roster.students)
         for student in roster.students:
             for name in student.names_in_files:
                 self._by_words[name].append(student)
             for joined in set(map("".join, student.names_in_files)):
                 self._by_letters[joined].append(student)
+            for number in {student.canvas_id} if self._has_user_numbers else set(student.ids):
+                self._by_user_number[number].append(student)
             if student.group:
                 self._by_group[_group_key(student.group)].append(student)
             if student.group_cell:
@@ -125,7 +128,7 @@ class Lookup:
         return [x for x in self._roster.students if number and re.sub(r"\D", "", x.participant) == number]
 
     def _users(self, number: str) -> list[Student]:
-        return [x for x in self._roster.students if number in ((x.canvas_id,) if self._has_user_numbers else x.ids)]
+        return self._by_user_number.get(number, [])
 
     def _members(self, group: str, number: str) -> list[Student]:
         """The members of the groups that a platform spells so. An anonymous file has neither a name nor a number."""

@@ -1,15 +1,20 @@
-"""Questions about a submission's student or status that hold back its score, each with the commands that answer it."""
+"""Questions about a submission's students and status, each with the commands that answer it."""
 
 from __future__ import annotations
 
-from labgrade.base.wording import shown
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from labgrade.base.spelling import letters, words
+from labgrade.base.wording import listed, shown
 from labgrade.platforms.common import ExportName
 from labgrade.students.matching import Matches
+from labgrade.students.roster import Student
 from labgrade.submissions.submission import Submission
 
 
 def open_question(s: Submission, matches: Matches, out: str) -> str:
-    """The question about a submission in the grades folder `out`; "" if there is none."""
+    """The question that holds back the score of a submission in the grades folder `out`; "" if there is none."""
     if s.name in matches.unclear:
         file, readings = matches.unclear[s.name]
         is_plain = not all(name.platform for name in readings)
@@ -29,3 +34,27 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
 
 def _describe(name: ExportName) -> str:
     return f"{name.platform.title}'s user {name.id} ({shown(name.student)!r})" if name.platform else "elsewhere"
+
+
+def questions_about_groups(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:
+    """Ask about files that may be from a group which the class list lacks. Their senders keep their scores."""
+    if names := [s.name for s in submissions if _may_be_of_unknown_group(s, matches)]:
+        yield (
+            f"{listed(names)}: the name in the file is not the student's. If it is a group's, pass the current "
+            "groups to `return` with --groups, so that all members get the score. Otherwise `assign` it"
+        )
+
+
+def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
+    """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
+    authors = matches.authors.get(s.name, ())
+    if not s.platform or s.platform.numbers_groups or s.decisions.assigned or s.name in matches.named_after_group:
+        return False
+    return bool(authors) and not any(_is_spelled(student, s.student) for student in authors)
+
+
+def _is_spelled(student: Student, name: str) -> bool:
+    """Whether a name in a file from Canvas is a student's. Only Canvas's own list must have all of its words."""
+    if student.canvas_id and student.name:
+        return letters(name) in map("".join, replace(student, ids=(), email="").names_in_files)
+    return not student.name or any(word in letters(name) for word in words(student.name))

@@ -79,6 +79,16 @@ def test_staff_may_correct_its_choice_of_a_reading(course: SmallCourse) -> None:
         assert course.upload("canvas.csv", key=1) == {user: "10"}
 
 
+def test_assign_answers_the_second_question_about_a_name_too(course: SmallCourse) -> None:
+    course.write("class.csv", GRADEBOOK)
+    course.write("in/team_12_20101_880001_raft.py", PASSES)
+    assert "may be from" in course.grade("--roster", "class.csv")
+    assert "team_12: no score\n" in course.run("explain", "out", "team_12")
+    assert "the name in the file is not the student's" in course.run("assign", "out", "team_12", "Ada Bos")
+    assert "questions" not in course.run("assign", "out", "team_12", "Ada Bos")
+    assert course.upload(key=1) == {"20101": "100"}
+
+
 def test_files_become_one_submission_when_the_class_list_reads_them(course: SmallCourse) -> None:
     write_canvas(course, "7")
     course.write("in/7_20101_880001_raft.py", f"import util\n{PASSES}")
