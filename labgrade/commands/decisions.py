@@ -13,7 +13,7 @@ from labgrade.store.grades_folder import read_grading, read_submissions
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
-from labgrade.students.readings import NameReader
+from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
 
@@ -66,16 +66,18 @@ def assign(out: Path, name: str, student: str) -> None:
     s = find_stored(out, name, roster)
     called = Lookup(roster).called(student) if roster else []
     senders = _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)})
-    if not senders.items() <= set(s.decisions.senders):
-        print(f"{listed(list(senders))} is from the user {min(senders.values())} from now on")
-        all_senders = dict(s.decisions.senders) | senders
-        return_class(out, roster, [s.deciding(senders=tuple(all_senders.items()), assigned="")])
+    stored = read_submissions(out)
+    if not senders.items() <= {decided for other in stored.values() for decided in other.decisions.senders}:
+        print(f"{listed(list(senders))} is from the user {shown(min(senders.values()))} from now on")
+        # An earlier decision about a file stays with the submission to which the file belonged then
+        others = [x for x in stored.values() if x.name != s.name and senders.keys() & dict(x.decisions.senders)]
+        changed = [s.deciding(assigned=""), *others]
+        return_class(out, roster, [_with_senders(x, senders) for x in changed])
         return
-    read = NameReader(roster, [s])
+    read = NameReader(roster, stored.values())
     for file in read.unclear_files(s):
         if all(reading.platform for reading in read.remaining(file)):
-            numbers = " or ".join(reading.id for reading in read.remaining(file))
-            raise GradingError(f"{shown(file)} is from the user {numbers}: write one of these numbers")
+            raise GradingError(f"{shown(file)} is from the user {choices(read.remaining(file))}: write one of these")
     if not roster:
         raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
     found = {x.who: x.label_with_row for x in called}
@@ -86,8 +88,17 @@ def assign(out: Path, name: str, student: str) -> None:
     return_class(out, roster, [s.deciding(assigned=student)])
 
 
-def _senders(s: Submission, roster: Roster | None, numbers: Collection[str]) -> dict[str, str]:
-    """The files of a submission whose names have several readings, each with the one of `numbers` that it may have."""
+def _with_senders(s: Submission, senders: dict[str, str]) -> Submission:
+    return s.deciding(senders=tuple((dict(s.decisions.senders) | senders).items()))
+
+
+def _senders(s: Submission, roster: Roster | None, users: Collection[str]) -> dict[str, str]:
+    """The files of a submission whose names have several readings, each with the only sender that fits `users`."""
     read = NameReader(roster, [])  # without earlier decisions, which the staff may correct
-    unclear = {path.name: readings for path in s.paths if len(readings := read.remaining(path.name)) > 1}
-    return {file: reading.id for file, readings in unclear.items() for reading in readings if reading.id in numbers}
+    senders = {}
+    for path in s.paths:
+        readings = read.remaining(path.name)
+        fitting = [name for name in readings if name.platform and (name.id in users or name.sender in users)]
+        if len(readings) > 1 and len(fitting) == 1:
+            senders[path.name] = fitting[0].sender
+    return senders

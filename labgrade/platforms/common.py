@@ -148,6 +148,11 @@ class ExportName(NamedTuple):
         return cls("", "", False, text)
 
     @property
+    def sender(self) -> str:
+        """The name and the number, which tell this reading of a file's name from all others."""
+        return f"{self.student}_{self.id}"
+
+    @property
     def who(self) -> tuple[Platform, str, str] | None:
         """The student, as an export identifies them; None if the name is no exported file's."""
         return (self.platform, self.id, self.student) if self.platform else None

@@ -9,6 +9,7 @@ from labgrade.base.spelling import letters, words
 from labgrade.base.wording import listed, shown
 from labgrade.platforms.common import ExportName
 from labgrade.students.matching import Matches
+from labgrade.students.readings import choices
 from labgrade.students.roster import Student
 from labgrade.submissions.submission import Submission
 
@@ -17,11 +18,11 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
     """The question that holds back the score of a submission in the grades folder `out`; "" if there is none."""
     if s.name in matches.unclear:
         file, readings = matches.unclear[s.name]
-        is_plain = not all(name.platform for name in readings)
-        answer = f"`assign {out} {s.name} NUMBER`" + " (for a file from elsewhere, the student's name)" * is_plain
+        has_plain = not all(name.platform for name in readings)
+        users = choices(readings) + ", or the student's name for a file from elsewhere" * has_plain
         return (
             f"{shown(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class list "
-            f"and groups to `return` with --roster and --groups, or name the user with {answer}"
+            f"and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
         )
     status = matches.status(s)
     if status in ("draft", "no submission") and status != s.decisions.answered_status:

@@ -7,13 +7,21 @@ readings that the class list supports best remain. If several do, the grader ask
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
+from labgrade.base.wording import shown
 from labgrade.platforms.common import ExportName
 from labgrade.students.lookup import Lookup
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import plain_name, readings
 from labgrade.submissions.submission import Submission
+
+
+def choices(names: Sequence[ExportName]) -> str:
+    """The words with which the staff can choose a platform's reading: the numbers, unless two have the same one."""
+    exported = [name for name in names if name.platform]
+    are_distinct = len({name.id for name in exported} - {""}) == len(exported)
+    return " or ".join(name.id if are_distinct else shown(name.sender) for name in exported)
 
 
 class NameReader:
@@ -31,7 +39,7 @@ class NameReader:
     def remaining(self, text: str) -> list[ExportName]:
         """The readings that nothing rules out, the most usual first."""
         if text not in self._remaining:
-            decided = [name for name in readings(text) if name.id == self._senders.get(text)]
+            decided = [name for name in readings(text) if name.sender == self._senders.get(text)]
             self._remaining[text] = decided[:1] or self._best_supported(text)
         return self._remaining[text]
 

@@ -13,7 +13,7 @@ class Decisions:
 
     late: bool | None = None  # `--late` or `--on-time`; None if the staff has not decided
     assigned: str = ""  # `assign`: the ID, e-mail address or name of its author
-    senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the user's number
+    senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the chosen sender
     rejected: tuple[str, ...] = ()  # `regrade --file`: keys of attempts that lost (labgrade.submissions.last_attempt)
     replaced_upload: int = 0  # `regrade --file`: Canvas's number for the newest file that was replaced
     removed: bool = False  # `remove`; until its files change

@@ -79,6 +79,14 @@ def test_staff_may_correct_its_choice_of_a_reading(course: SmallCourse) -> None:
         assert course.upload("canvas.csv", key=1) == {user: "10"}
 
 
+def test_readings_with_the_same_number_are_chosen_by_their_names(course: SmallCourse) -> None:
+    course.write("in/team_2026_2026_880001_raft.py", PASSES)
+    assert "USER` with team_2026 or team_2026_2026" in course.grade()
+    course.run("assign", "out", "team_2026", "2026", status=2)
+    course.run("assign", "out", "team_2026", "team_2026_2026")
+    assert course.feedback_zip() == ["team2026_2026_880001_feedback.html"]
+
+
 def test_assign_answers_the_second_question_about_a_name_too(course: SmallCourse) -> None:
     course.write("class.csv", GRADEBOOK)
     course.write("in/team_12_20101_880001_raft.py", PASSES)
@@ -112,6 +120,7 @@ def test_file_that_fits_two_real_groups_goes_to_the_one_that_the_staff_names(cou
     for printed in (course.grade(), course.run("return", "out")):
         assert "questions" not in printed
         assert course.upload(key=1) == {"20101": "100", "20102": "100", "12": "0"}
+    assert "questions" not in course.run("assign", "out", "team_12_20101", "Ben Eng")  # the reading stays decided
 
 
 def test_date_in_a_name_is_no_user_of_canvas(course: SmallCourse) -> None:

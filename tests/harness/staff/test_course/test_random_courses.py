@@ -100,9 +100,11 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
             return ["grade"]
         if found := re.search(r"`(accept out \S+)`", question):
             return found[1].split()
-        if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) NUMBER`", question):
-            sender = next(work.sender for work in truth.works if work.file.endswith(found[1]))
-            return ["assign", "out", found[2], str(sender.number) if truth.platform else sender.id]
+        if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) USER` with ([^,]*)", question):
+            work = next(work for work in truth.works if work.file.endswith(found[1]))
+            number, start = str(work.sender.number), work.file.partition(f"_{work.upload}_")[0]
+            user = number if number in found[3].split() else start
+            return ["assign", "out", found[2], user if truth.platform else work.sender.id]
         if found := re.search(r"(?:nobody gets the score of|has no student for) ([^\s,:]+).*`assign`", question):
             return ["assign", "out", found[1], works[found[1]].sender.id]
     return []
