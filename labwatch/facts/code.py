@@ -37,21 +37,21 @@ class Code:
                 self._functions[node.name].append(node)
 
     def condition(self, line: Line) -> str:
-        """The condition of the `if` or `while` on a line, without `self.`; "" if the line is unknown."""
-        test = getattr(self._statements.get(line[:2]), "test", None)
+        """The condition of the `if`, `while` or `wait_for` on a line, without `self.`; "" if the line is unknown."""
+        test = _condition_of(self._statements.get(line[:2]))
         text = ast.unparse(test).replace("self.", "") if test else ""
         return text if len(text) <= MAX_CONDITION else f"{text[:MAX_CONDITION].rpartition(' ')[0]} ..."
 
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
         """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
-        test = getattr(self._statements.get(line[:2]), "test", None)
+        test = _condition_of(self._statements.get(line[:2]))
         found = {}
         for node in ast.walk(test) if test else ():
             name, values = "", list[ast.expr]()
-            if isinstance(node, ast.Name):
-                name, values = node.id, list(self._assigned_values(node))
-            elif variable := self._variable(node):
+            if variable := self._variable(node):
                 name, values = variable[-1], [v for f in self._functions.get(variable[-1], ()) for v in _results(f)]
+            elif isinstance(node, ast.Name | ast.Attribute):
+                name, values = ast.unparse(node), list(self._assigned_values(node))
             for value in values:
                 if isinstance(value, ast.Compare | ast.BoolOp):
                     found[name] = self._lines[value]
@@ -73,7 +73,7 @@ class Code:
                     found[variable] = None
                     helpers = self._functions.get(variable[-1], ()) if depth < MAX_HELPERS else ()
                     queue += [(value, depth + 1) for helper in helpers for value in _results(helper)]
-                elif isinstance(node, ast.Name):
+                elif isinstance(node, ast.Name | ast.Attribute):
                     queue += [(value, depth) for value in self._assigned_values(node)]
         return list(found)
 
@@ -134,7 +134,11 @@ class Code:
         return isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return)
 
     def _exits(self, statement: ast.stmt) -> Iterator[Guard]:
-        """The conditions in a statement that must be false, because they leave the block."""
+        """The conditions in a statement that keep a thread from the next one, because it leaves the block or waits."""
+        if isinstance(statement, ast.While) and not any(isinstance(node, ast.Break) for node in ast.walk(statement)):
+            yield self._lines[statement], False
+        if isinstance(statement, ast.Expr) and _condition_of(statement) and not _has_timeout(statement):
+            yield self._lines[statement], True
         if isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return | ast.Continue | ast.Break):
             yield self._lines[statement], False
         inner = statement.body if isinstance(statement, ast.With) else []
@@ -157,14 +161,14 @@ class Code:
         functions = self._enclosing(node) if attributes else []
         return attributes if functions and [root] == [a.arg for a in functions[-1].args.args[:1]] else ()
 
-    def _assigned_values(self, name: ast.Name) -> Iterator[ast.expr]:
-        """The expressions that earlier lines of its function assign to a local variable."""
-        for function in self._enclosing(name)[-1:]:
+    def _assigned_values(self, name: ast.Name | ast.Attribute) -> Iterator[ast.expr]:
+        """The expressions that earlier lines of its function assign to a local variable, or to one like `reply.Ok`."""
+        for function in self._enclosing(name)[-1:] if _chain(name)[0] != "self" else ():
             for node in ast.walk(function):
                 if isinstance(node, ast.Assign | ast.For) and node.lineno < name.lineno:
                     targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-                    stored = (part for target in targets for part in ast.walk(target) if isinstance(part, ast.Name))
-                    if any(part.id == name.id and isinstance(part.ctx, ast.Store) for part in stored):
+                    parts = (part for target in targets for part in ast.walk(target) if type(part) is type(name))
+                    if any(isinstance(getattr(p, "ctx", None), ast.Store) and _chain(p) == _chain(name) for p in parts):
                         yield node.value if isinstance(node, ast.Assign) else node.iter
 
 
@@ -173,6 +177,20 @@ def _head(statement: ast.stmt) -> list[ast.AST]:
     parts = ast.iter_child_nodes(statement)
     heads = (part.context_expr if isinstance(part, ast.withitem) else part for part in parts)
     return [part for part in heads if isinstance(part, ast.expr)]
+
+
+def _condition_of(statement: ast.stmt | None) -> ast.expr | None:
+    """The predicate that a statement passes to `wait_for` as a lambda, or else its test."""
+    calls = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
+    for call in calls if not hasattr(statement, "test") else ():
+        match call:
+            case ast.Call(func=ast.Attribute(attr="wait_for"), args=[ast.Lambda(body=predicate), *_]):
+                return predicate
+    return getattr(statement, "test", None)
+
+
+def _has_timeout(statement: ast.Expr) -> bool:
+    return isinstance(statement.value, ast.Call) and len(statement.value.args) + len(statement.value.keywords) > 1
 
 
 def _blocks(node: ast.AST | None) -> Iterable[list[ast.stmt]]:

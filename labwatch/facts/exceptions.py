@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
-from labwatch.state.recording import Raise
+from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
 
 MAX_LINES = 3  # the failing line and its callers, whose fields count as used
@@ -29,11 +29,23 @@ def state_at_exception(state: StateIndex) -> Iterator[Fact]:
         yield Fact(origin.time, owner, f"had {fields}")
     if request := _request(raised):
         yield Fact(origin.time, owner, f"had the request {request}")
-    if owner is not None:
-        own, others = (state.changes_before(owner, of, raised.changes) for of in (used, by_callers))
-        changes = [*own, *sorted(others, key=lambda change: -change.time)]
-        data = (change for change in changes if not is_opaque(change.new) and change.field != "me")
-        yield from state.facts(sorted(data, key=is_constant))
+    if owner is None:
+        return
+    own, others = (state.changes_before(owner, of, raised.changes) for of in (used, by_callers))
+    changes = [*own, *sorted(others, key=lambda change: -change.time)]
+    changes = sorted((c for c in changes if not is_opaque(c.new) and c.field != "me"), key=is_constant)
+    yield from _missing_fields(state, owner, raised, used)
+    yield from state.facts(changes[:2])
+    yield from map(state.decided, filter(None, [state.decision_before(owner, origin, raised.changes)]))
+    yield from state.facts(change for change in changes[2:] if not is_constant(change))
+
+
+def _missing_fields(state: StateIndex, owner: Owner, raised: Raise, used: Sequence[Variable]) -> Iterator[Fact]:
+    """For an AttributeError: the lines that assign the missing field, none of which had run."""
+    error, fields = state.trial.evidence.error, state.fields(owner, raised.changes)
+    for name, *_ in used if error and error.text.startswith("AttributeError") else ():
+        if name not in fields and (lines := state.code.writers((name,))):
+            yield Fact(raised.origin.time, owner, f"had no field {name} yet, which is assigned", (lines[0],))
 
 
 def _describe_fields(state: StateIndex, raised: Raise, used: Sequence[Variable]) -> str:

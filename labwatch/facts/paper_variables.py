@@ -16,7 +16,7 @@ from labwatch.facts.code import Variable
 from labwatch.facts.state_index import StateIndex, Step, is_opaque, variable_of
 from labwatch.message_fields import plainly
 from labwatch.state.recording import Change
-from labwatch.state.values import Key, Object, Opaque
+from labwatch.state.values import PRESENT, Key, Object, Opaque
 
 Name = Literal["term", "vote", "role", "log", "commit", "applied", "next", "match", "timer", "base"]
 """`timer` is the election timeout, and `base` the last index in the snapshot."""
@@ -65,7 +65,8 @@ def _evidence(step: Step, change: Change, elections: Container[tuple[int, int, i
     grows = change.start is not None and len(new) > len(change.old)
     if (grows or isinstance(new, Object)) and (step.is_in("Start") or (request and request.entries)):
         yield "log", True
-    if isinstance(new, str | Opaque | Object) and not is_opaque(new) and answered and answered.kind == "vote":
+    is_label = isinstance(new, str | Opaque | Object) and not is_opaque(new) and new is not PRESENT
+    if is_label and answered and answered.kind == "vote":
         yield "role", True
     if (type(new) is float or is_opaque(new)) and change.start is None and request and request.kind == "append":
         yield "timer", True

@@ -122,7 +122,9 @@ class Progress:
                 yield from self._stuck_before(leader, "AppendEntries", "role")
                 return
             if answered and not any(call.yes and call.last >= wanted for call in answered):
-                yield from self._follower_lags(leader, follower, answered[-1])
+                link = (c for c in trial.calls_of("append") if (c.term, c.sent.to) == (newest.term, follower.server))
+                last = next(reversed([call for call in link if call.delivered]), answered[-1])
+                yield from self._follower_lags(leader, follower, last if last.yes is False else answered[-1])
                 return
         if wanted and newest.commit < wanted:
             yield from self._stuck(leader, "commit", "match", "log")
@@ -173,11 +175,9 @@ class Progress:
     # --- parts ---
 
     def _refusal(self, call: Call) -> Iterator[Fact]:
-        """The last decision of a handler, with the request's numbers."""
+        """The decisive condition in a handler, with the request's numbers."""
         verb = "refused" if call.yes is False else "answered"
-        decisions = self._state.decisions_in_handler(call)
-        leaving = [d for d in decisions if d.outcome and self._state.code.leaves(d.line)]
-        for decision in (leaving or decisions)[-1:]:
+        if decision := self._state.decision_to_refuse(call):
             yield from self._state.with_inputs(decision, f"{verb} {describe_request(call)}; ")
 
     def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:

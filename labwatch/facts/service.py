@@ -47,10 +47,22 @@ def _wrong_result(state: StateIndex, service: ServiceIndex) -> Iterator[Fact]:
     yield from effects[-2:]
     if kind == "missing" and effects and LOST not in effects[-1].text:  # only the Get lacks the value
         yield from _follow(state, service, get)
-    elif kind != "missing" or not effects:
+    elif kind == "missing" and effects:
+        yield from _snapshot_without(state, service, write)
+    else:
         yield from _follow(state, service, service.lost_write(contradiction) or write, answer.server)
     if kind == "missing" and not effects and not service.entries(get):
         yield from _follow(state, service, get)
+
+
+def _snapshot_without(state: StateIndex, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
+    """The first snapshot that stands for a write's entry. A server that has lost the value may have restored it."""
+    index = min((entry.index for entry in service.applied_entries(write)), default=math.inf)
+    made = [e for known in state.trial.servers.values() for e in known.made_snapshots if e.index >= index]
+    first = min(made, key=lambda event: event.number, default=None)
+    if first is not None and (origin := state.recording.origins.get(first.number)):
+        text = f"made the first snapshot that covers entry {index}, up to index {first.index}"
+        yield Fact.at(origin, Owner("service", first.server, first.incarnation), text)
 
 
 def _effects(state: StateIndex, server: int, write: Operation, until: float) -> Iterator[Fact]:

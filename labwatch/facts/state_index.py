@@ -14,7 +14,7 @@ from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
 from labwatch.facts.fact import Fact, describe_change
 from labwatch.source.lines import Line
-from labwatch.state.recording import Change, Decision, Owner, Recording, fields_after
+from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
 from labwatch.views.trial_index import Call, TrialIndex
 
@@ -183,13 +183,25 @@ class StateIndex:
     # --- decisions ---
 
     def decision_behind(self, change: Change) -> Decision | None:
-        """The last decision that let a thread get to the line of a change, or to one of its callers."""
-        guards = {at[:2] for line in change.origin.stack for at, _ in self.code.guards(line)}
-        decisions = self.decisions[change.owner]
-        first = bisect_right(decisions, change.time - MAX_STEP, key=lambda decision: decision.time)
-        last = bisect_right(decisions, self.position[change], key=lambda decision: decision.changes)
-        own = (d for d in reversed(decisions[first:last]) if d.ident == change.origin.ident)
+        return self.decision_before(change.owner, change.origin, self.position[change])
+
+    def decision_before(self, owner: Owner, origin: Origin, position: int) -> Decision | None:
+        """The last decision that let a thread get to its line, or to one of the callers."""
+        guards = {at[:2] for line in origin.stack for at, _ in self.code.guards(line)}
+        decisions = self.decisions[owner]
+        first = bisect_right(decisions, origin.time - MAX_STEP, key=lambda decision: decision.time)
+        last = bisect_right(decisions, position, key=lambda decision: decision.changes)
+        own = (d for d in reversed(decisions[first:last]) if d.ident == origin.ident and d.time <= origin.time)
         return next((decision for decision in own if decision.line[:2] in guards), None)
+
+    def decision_to_refuse(self, call: Call) -> Decision | None:
+        """The decision that kept a handler from the lines that accept a request, or else its last one."""
+        decisions = self.decisions_in_handler(call)
+        keys = self.trial.vocabulary.reply_of(call.sent.request).keys if call.yes is False else {}
+        accepting = self.code.writers((str(keys.get("success") or keys.get("votegranted")),))
+        blocking = self._obstacle(accepting, {decision.line[:2]: [decision] for decision in decisions}, 0)
+        leaving = [decision for decision in decisions if decision.outcome and self.code.leaves(decision.line)]
+        return next(reversed(leaving or blocking or decisions), None)
 
     def with_reason(self, change: Change) -> Iterator[Fact]:
         """A change, the decision behind it, and the newest change that went into this decision."""

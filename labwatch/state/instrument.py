@@ -6,6 +6,7 @@
     heappush(self.due, t)     _called(x := self.due, "heappush", heappush(x, t), x := None)
     if late: BODY             if late: _decided(self, True); BODY
                               else: _decided(self, False)
+    c.wait_for(lambda: done)  c.wait_for(lambda: _waited(self, done))
     with self.mu: BODY        with self.mu:
                                   try: BODY
                                   except Exception: _raised(); raise
@@ -141,6 +142,8 @@ class _Instrumenter(ast.NodeTransformer):
         if not self._in_function:
             return node
         called = node.func.attr if isinstance(node.func, ast.Attribute) else getattr(node.func, "id", "")
+        if called == "wait_for" and node.args and isinstance(node.args[0], ast.Lambda):
+            self._report_predicate(node.args[0])
         name = self._new_name()
         if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS:
             changed, node.func.value = node.func.value, ast.copy_location(_load(name), node.func.value)
@@ -152,6 +155,10 @@ class _Instrumenter(ast.NodeTransformer):
             return node
         hook = _hook("called", _assign(name, changed), ast.Constant(called), node, _assign(name, ast.Constant(None)))
         return _at(hook, node)
+
+    def _report_predicate(self, predicate: ast.Lambda) -> None:
+        if any(isinstance(name, ast.Name) and name.id == self._self for name in ast.walk(predicate.body)):
+            predicate.body = _at(_hook("waited", _load(self._self), predicate.body), predicate)
 
     def _new_name(self) -> str:
         self._names += 1

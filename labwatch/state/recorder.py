@@ -12,6 +12,7 @@ The recorder runs in the solution's threads, of which only one runs at a time. I
 from __future__ import annotations
 
 import functools
+import inspect
 import math
 import os
 import sys
@@ -35,6 +36,7 @@ VARIABLE_DEPTH = 3  # of the copies of local variables
 
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
 _EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
+_WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function like `def wrapper(*args)`
 _METHODS: dict[Part, str] = {"raft": "GetState", "service": "Kill", "clerk": "Append"}
 
 F = TypeVar("F", bound=Callable[..., None])
@@ -85,7 +87,9 @@ class Recorder:
         """Give a module of the solution the hooks that labwatch.state.instrument calls."""
         self._modules.add(module.__name__)
         self._files[path] = os.path.basename(path)
-        hooks = {name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "raised")}
+        hooks = {
+            name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "waited", "raised")
+        }
         vars(module).update({PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()})
 
     def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
@@ -183,10 +187,15 @@ class Recorder:
             self._compare(node, None, type(target) is list and function in ("append", "extend"))
         return result
 
+    def _waited(self, target: object, result: Any) -> Any:
+        if result is None or type(result) is bool:  # asking other objects for their truth could run the solution's code
+            self._decided(target, bool(result))
+        return result
+
     def _decided(self, target: object, outcome: bool) -> None:
         owner = _owner_of(self._nodes.get(id(target)))
         if owner is not None:
-            time, line, changes = self._now(), self._line(sys._getframe(1)), len(self.recording.changes)
+            time, line, changes = self._now(), self._line(next(self._frames())), len(self.recording.changes)
             decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes)
             self.recording.decisions.append(decision)
 
@@ -274,11 +283,12 @@ class Recorder:
         return self._clock() - self._journal.origin
 
     def _frames(self) -> Iterator[FrameType]:
-        """Yield the running thread's innermost frames in the solution."""
+        """Yield the running thread's innermost frames in the solution, without the wrappers of decorators."""
         frame: FrameType | None = sys._getframe(1)
         left = MAX_STACK
         while frame is not None and left:
-            if frame.f_code.co_filename in self._files:
+            code = frame.f_code
+            if code.co_filename in self._files and (left == MAX_STACK or code.co_flags & _WRAPPER != _WRAPPER):
                 left -= 1
                 yield frame
             frame = frame.f_back

@@ -102,7 +102,7 @@ class Put:
 
 
 class Decision(NamedTuple):
-    """The outcome of an `if` or a `while` in a method of an owner, or of one of its objects."""
+    """The outcome of an `if`, a `while` or a `wait_for` in a method of an owner, or of one of its objects."""
 
     owner: Owner
     time: float

@@ -116,6 +116,19 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestFailAgree2B",
         r"cursor and known are one object  in becomeLeaderIfElected \(@\)",
     ),
+    "a predicate that stays false": (
+        "                while not (self.killed() or self.snapshotToApply or self.lastApplied < self.commitIndex):\n"
+        "                    self.applying.wait()\n",
+        f"                self.applying.wait_for(lambda: self.killed() or self.lastApplied > self.commitIndex){MARK}\n",
+        "TestBasicAgree2B",
+        r"`killed\(\) or done > safe` was false, with .* \(@\)",
+    ),
+    "a field that does not exist yet": (
+        "            self.role = LEADER\n",
+        "            self.wins += 1\n            self.role = LEADER\n",
+        "TestInitialElection2A",
+        r"had no field wins yet",
+    ),
     "an exception": (
         "if i > self.lastIndex() or self.term(i) != entry.Term:",
         f"if self.term(i) != entry.Term:{MARK}",

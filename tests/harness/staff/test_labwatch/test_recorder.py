@@ -116,6 +116,21 @@ def test_change_has_its_line_and_its_caller(tmp_path: Path) -> None:
     assert program.recording.changes[0].origin.line.function == "__init__"
 
 
+def test_wrapper_of_a_decorator_is_no_caller(tmp_path: Path) -> None:
+    top = "def locked(method):\n    def wrapper(*arguments):\n        return method(*arguments)\n    return wrapper\n"
+    program = Program(tmp_path, "@locked\ndef follow():\n    self.term = 1\nfollow()", top)
+    program.act()
+    assert [line.function for line in program.recording.changes[-1].origin.stack] == ["follow", "act"]
+
+
+def test_conditions_are_recorded_with_their_outcomes(tmp_path: Path) -> None:
+    body = "while self.term < 1:\n    self.term += 1\nwith (c := threading.Condition()):\n    c.wait_for(lambda: self.term < 0, 0)"
+    program = Program(tmp_path, body)
+    program.act()
+    decisions = {(d.line.number - program.first_line, d.outcome) for d in program.recording.decisions}
+    assert decisions == {(0, True), (0, False), (3, False)}
+
+
 def test_change_inside_an_object_during_make_has_its_own_line(tmp_path: Path) -> None:
     program = Program(tmp_path, "pass")
     (change,) = [change for change in program.recording.changes if str(change) == "parts[0].next: 1 -> 2"]
