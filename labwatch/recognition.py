@@ -114,12 +114,9 @@ class _Table:
         # A class that serves several methods has fields that this method never sets.
         matches = [c for c in matches if any(any(self.columns[key]) for key in c.values())] or matches
         values = [[self.columns[key] for key in choice.values()] for choice in matches]
-        if matches and values.count(values[0]) == len(values):
-            self.add(matches[0])
-
-    def add(self, keys: dict[str, Key]) -> None:
-        self.keys |= keys
-        self.found |= keys
+        if matches and _is_constant(values):
+            self.keys |= matches[0]
+            self.found |= matches[0]
 
 
 class _Method(ABC):
@@ -130,8 +127,7 @@ class _Method(ABC):
         self.kind = kind
         self.calls = calls
         self.facts = facts
-        self.fields = Fields(request.args_type, kind)
-        self.args = _Table.of(self.fields, (call.sent.request.args for call in calls))
+        self.args = _Table.of(Fields(request.args_type, kind), (call.sent.request.args for call in calls))
         replies = {i: call.delivered.reply for i, call in enumerate(calls) if call.delivered and call.began}
         self.answered = list(replies)  # the place in `calls` for each reply
         self.replies = _Table.of(Fields(request.reply_type, f"{kind} reply"), replies.values())
@@ -189,15 +185,15 @@ class _Votes(_Method):
         self.find_term()
         self.args.find("lastlogindex lastlogterm", self.facts.are_entries)
         if self.has_term():
-            self.replies.find("votegranted", self._is_vote, bool)
             self.replies.find("term", lambda column: self.is_reply_term(column, self.elections()))
+            self.replies.find("votegranted", self._is_vote, bool)
 
     def result(self) -> Recognised:
         """A field that is the same in all requests, or names their receiver, cannot mark some of them as PreVotes."""
         result, unknown = super().result(), self.args.unknown().values()
         receivers = [call.sent.to for call in self.calls]
         if unknown and self.is_confirmed():
-            result.is_real_vote = all(c == receivers or c.count(c[0]) == len(c) for c in unknown)
+            result.is_real_vote = all(c == receivers or _is_constant(c) for c in unknown)
         return result
 
     def is_term(self, terms: Column) -> bool:
@@ -209,7 +205,12 @@ class _Votes(_Method):
         )
 
     def _is_vote(self, column: Column) -> bool:
-        """A server has become leader with True from a majority, and False from too few to be the votes."""
+        """A server has become leader with True from a majority, and False from too few to be the votes.
+
+        If another unknown field varies, True may mean "has voted", and that field for whom.
+        """
+        if not all(other is column or _is_constant(other) for other in self.replies.unknown().values()):
+            return False
         answers: dict[tuple[int, int, bool], set[int]] = defaultdict(set)
         for call, term, value in self.exchanges(column):
             if call.sent.to != call.sent.server:
@@ -269,10 +270,8 @@ class _OfLeaders(_Method):
         if "entries" not in self.args.keys:
             return
         # The first and the last entry of each request, with the request's place in `calls` and their place in it:
-        self._places = [
-            (i, place) for i, entries in enumerate(self.args["entries"]) if type(entries) is list and entries
-            for place in {0, len(entries) - 1}
-        ]  # fmt: skip
+        lengths = [len(entries) if type(entries) is list else 0 for entries in self.args["entries"]]
+        self._places = [(i, place) for i, length in enumerate(lengths) if length for place in {0, length - 1}]
         entries = self._table_of_entries()
         for _ in range(2):  # LeaderCommit and PrevLogIndex often look alike, until one of them is known
             self.args.find(
@@ -385,6 +384,10 @@ def _is_command(started: Any, sent: Any) -> bool:
     if isinstance(started, j.Unread):
         return started.matches(sent) is not False
     return bool(started == sent or not (started or sent))  # a zero value is not sent
+
+
+def _is_constant(column: Column) -> bool:
+    return not column or column.count(column[0]) == len(column)
 
 
 def _all_are(kind: type, column: Column) -> bool:

@@ -6,7 +6,7 @@
 - unknown: no such event since its start, or since a reply told a leader or candidate of a newer term.
 
 A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so. Fields are
-found by their names in Figure 2, ignoring case and underscores. RequestVote with other fields may be a PreVote, so it
+found by their names (labwatch.message_fields). RequestVote with other fields may be a PreVote, so it
 does not make its sender a candidate.
 """
 

@@ -21,7 +21,7 @@ are commands that are applied one after another. Lines that the solution printed
 failure, broken rules of the paper and races span all columns. A check that takes time has a row where it begins, and
 one for each new reason to try again. A change of a field (`--watch`) has a row with its line.
 
-Fields of messages are recognised by their names in Figure 2, ignoring case and underscores. Messages of other methods
+Fields of messages are recognised by their names (labwatch.message_fields). Messages of other methods
 are shown unchanged. labwatch.views.server_roles explains how roles are found. If the columns would have fewer than
 NARROW characters, each server has only its bar, and the text is at the right.
 

@@ -42,7 +42,8 @@ def untyped_field(trial: TrialIndex) -> Iterator[str]:
 def decoded_dicts(trial: TrialIndex) -> Iterator[str]:
     """The solution decoded a bare `list` and then used its elements as objects."""
     if any("'dict' object has no attribute" in error for error in trial.errors):
-        entry = next((fields.entry.name for fields in trial.classes.values() if fields.entry), "LogEntry")
+        entries = (fields.entry for fields in trial.classes.values())
+        entry = next((fields.name for fields in entries if fields and fields.defaults), "LogEntry")
         for line in code_patterns.bare_decodes(trial.source):
             yield f"Decode(list) at {line} returns a list of dicts: write `Decode(list[{entry}])`"
 

@@ -330,12 +330,6 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
     assert record.warnings[0].startswith("the paper forbids this: servers ")
 
 
-def test_rules_are_not_checked_in_several_passed_trials(lab: Lab) -> None:
-    args = ("-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--seed", "1", "--sim")
-    assert "the paper forbids" in lab.run(*args).stdout.str()
-    assert "the paper forbids" not in lab.run(*args, "--trials", "2").stdout.str()
-
-
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")

@@ -171,6 +171,13 @@ def test_field_with_another_meaning_is_not_recognised(name: str, message: str, v
     assert any(name in line and "; use th" in line for line in monitor.unchecked), monitor.unchecked
 
 
+def test_flag_beside_a_field_for_whom_a_server_has_voted_is_not_taken_for_the_vote() -> None:
+    naming = replace(TERSE, extra={"RequestVote reply": {"x": lambda reply, sent: sent.server}})
+    assert checked(naming.rename(recorded(REFERENCE, "TestPersist12C"))).unchecked == [
+        "not checked: votes, because no field of RequestvoteReply is recognised as VoteGranted; use this name"
+    ]
+
+
 def test_two_fields_that_may_both_be_the_commit_index_are_not_recognised() -> None:
     extra = {"AppendEntries": {"x": lambda args, sent: min(args["LeaderCommit"] * 2, 6)}}
     monitor = checked(replace(TERSE, extra=extra).rename(recorded(REFERENCE, "TestPersist12C")))
