@@ -49,8 +49,11 @@ def _agree(at: int) -> Iterator[Step]:
     yield from (_fill(at), applied(EVERY_ROLE))
 
 
-def _snapshot_arrives(index: int) -> Step:
-    return Step("await_snapshot", roles=FOLLOWER, at=index, pause=10)
+def _snapshot_arrives(rng: Random, index: int) -> Iterator[Step]:
+    """Wait for the snapshot. A leader that advances nextIndex when it sends needs a refusal first."""
+    if rng.random() < 0.5:
+        yield from (applied(LEADER, index), *hold_only(NO_ELECTION))
+    yield Step("await_snapshot", roles=FOLLOWER, at=index, pause=10)
 
 
 def _diverge(agreed: int, end: int) -> Iterator[Step]:
@@ -84,7 +87,7 @@ def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
         yield from _agree(agreed)
         yield from (replies(EVERY_ROLE, LEADER), _fill(end), stored(FOLLOWER))
         yield from hold_only(NO_ELECTION, NO_ENTRIES, _fill(last))
-    yield _snapshot_arrives(index)
+    yield from _snapshot_arrives(rng, index)
     yield from _use_follower(rng)
 
 
@@ -129,15 +132,20 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
 
 
 def applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
-    """The follower applies entries, and then gets a snapshot because the leader has missed its replies."""
+    """The follower applies entries, and then gets a snapshot, perhaps because the leader has missed its replies."""
     position = index + boundary.offset
+    ahead = rng.choice(TAILS) if boundary.is_busy and boundary.offset >= 0 else 0  # committed, and not yet applied
     yield from _agree(index - rng.randint(2, 4))
     yield from (NO_ENTRIES, Step("hold_service", roles=LEADER, at=index))
     if boundary.is_busy:
         yield Step("hold_service", roles=FOLLOWER, at=position)
-    yield from (_fill(position + boundary.is_busy * rng.choice(TAILS)), applied(OTHER))
-    yield from hold_only(replies(FOLLOWER), NO_ELECTION, applied(FOLLOWER, position))
-    yield from (NO_ENTRIES, Step("release", roles=LEADER), _fill(index + rng.choice(TAILS)), _snapshot_arrives(index))
+    yield from (_fill(position + ahead), applied(OTHER))
+    yield from hold_only(NO_ELECTION)
+    if boundary.offset >= 0:
+        yield replies(FOLLOWER)
+    yield applied(FOLLOWER, position)
+    yield from (NO_ENTRIES, Step("release", roles=LEADER), _fill(index + rng.choice(TAILS)))
+    yield from _snapshot_arrives(rng, index)
     yield from _resume_service(rng)
 
 
@@ -147,7 +155,8 @@ def lagging_applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Ste
     yield from _agree(position - rng.randint(1, 3))
     yield Step("hold_service", roles=FOLLOWER, at=position)
     yield from (_fill(position + rng.choice([0, 1, 3, 4, 5])), applied(FOLLOWER, position), NO_ELECTION, NO_ENTRIES)
-    yield from (_fill(SECOND_SNAPSHOT + rng.choice(TAILS)), _snapshot_arrives(SECOND_SNAPSHOT))
+    yield _fill(SECOND_SNAPSHOT + rng.choice(TAILS))
+    yield from _snapshot_arrives(rng, SECOND_SNAPSHOT)
     yield from _resume_service(rng)
 
 

@@ -139,6 +139,8 @@ class ClusterView:
             _extend(server, index)
         if isinstance(e, (j.Applied, j.AppliedSnapshot)):
             server.applied, server.applied_at = index, e.time
+        if type(e) is j.AppliedSnapshot:  # it may have come with AppendEntries
+            server.offered = max(server.offered, index)
         if isinstance(e, (j.MadeSnapshot, j.AppliedSnapshot)) and index > server.snapshot:
             server.snapshot, server.is_installed = index, type(e) is j.AppliedSnapshot
 

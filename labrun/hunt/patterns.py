@@ -183,7 +183,8 @@ def two_snapshots(rng: Random) -> Iterator[Step]:
 
 def older_snapshot(rng: Random) -> Iterator[Step]:
     """A follower that has a snapshot gets an older one, and restarts."""
-    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER), beats(1.1))
+    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
+    yield from hold_only(requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2))
     yield from maybe(rng, Step("stop_holding"), applied(FOLLOWER))  # then it makes the second snapshot itself
     yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), Step("stop_holding"), applied(FOLLOWER))
     yield from (requests(LEADER, FOLLOWER), Step("release", roles=LEADER, beats=1), Step("look"))
@@ -286,7 +287,7 @@ def _late_refusal(before: int, between: int) -> Iterator[Step]:
     yield from (Step("burst", roles=LEADER, commands=15), NEW_LEADER)
     yield from (Step("burst", commands=between), applied(all_but(LEADER)))
     yield from (Step("bounce"), NEW_LEADER)  # the next leader begins at the end of its own log
-    yield from (replies(LEADER), Step("join_all", beats=1.25))
+    yield from (replies(LEADER), requests(LEADER), Step("join_all", beats=1.25))
 
 
 def forgotten_term(rng: Random) -> Iterator[Step]:
