@@ -49,9 +49,9 @@ def _agree(at: int) -> Iterator[Step]:
     yield from (_fill(at), applied(EVERY_ROLE))
 
 
-def _snapshot_arrives(rng: Random, index: int) -> Iterator[Step]:
-    """Wait for the snapshot. A leader that advances nextIndex when it sends needs a refusal first."""
-    if rng.random() < 0.5:
+def _snapshot_arrives(rng: Random, index: int, *, would_refuse: bool = True) -> Iterator[Step]:
+    """Wait for the snapshot. A leader that advances nextIndex when it sends needs the follower's refusal first."""
+    if would_refuse and rng.random() < 0.5:
         yield from (applied(LEADER, index), *hold_only(NO_ELECTION))
     yield Step("await_snapshot", roles=FOLLOWER, at=index, pause=10)
 
@@ -87,7 +87,7 @@ def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
         yield from _agree(agreed)
         yield from (replies(EVERY_ROLE, LEADER), _fill(end), stored(FOLLOWER))
         yield from hold_only(NO_ELECTION, NO_ENTRIES, _fill(last))
-    yield from _snapshot_arrives(rng, index)
+    yield from _snapshot_arrives(rng, index, would_refuse=boundary.conflicts or boundary.offset < 0)
     yield from _use_follower(rng)
 
 
@@ -132,21 +132,40 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
 
 
 def applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
-    """The follower applies entries, and then gets a snapshot, perhaps because the leader has missed its replies."""
-    position = index + boundary.offset
-    ahead = rng.choice(TAILS) if boundary.is_busy and boundary.offset >= 0 else 0  # committed, and not yet applied
+    """The follower applies entries, and then gets a snapshot: a late copy, or one that the leader thinks it needs."""
     yield from _agree(index - rng.randint(2, 4))
-    yield from (NO_ENTRIES, Step("hold_service", roles=LEADER, at=index))
-    if boundary.is_busy:
-        yield Step("hold_service", roles=FOLLOWER, at=position)
-    yield from (_fill(position + ahead), applied(OTHER))
+    may_have_installed = boundary.offset > 0 or (boundary.offset == 0 and not boundary.is_busy)
+    steps = _late_copy if may_have_installed and rng.random() < 0.5 else _first_copy
+    yield from steps(rng, index, boundary)
+    yield from _resume_service(rng)
+
+
+def _first_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
+    """The leader makes its snapshot when the follower has applied entries, and misses the follower's replies."""
+    ahead = rng.choice(TAILS) if boundary.is_busy and boundary.offset >= 0 else 0  # committed, and not yet applied
+    position = index + boundary.offset
+    yield from (NO_ENTRIES, Step("hold_service", roles=LEADER, at=index), _fill(position + ahead), applied(OTHER))
     yield from hold_only(NO_ELECTION)
     if boundary.offset >= 0:
         yield replies(FOLLOWER)
-    yield applied(FOLLOWER, position)
+    yield from _apply_until(position, is_busy=boundary.is_busy)
     yield from (NO_ENTRIES, Step("release", roles=LEADER), _fill(index + rng.choice(TAILS)))
-    yield from _snapshot_arrives(rng, index)
-    yield from _resume_service(rng)
+    yield from _snapshot_arrives(rng, index, would_refuse=boundary.offset < 0)
+
+
+def _late_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
+    """The follower installs the second copy of a snapshot and applies entries. Then the first copy arrives."""
+    position = index + boundary.offset
+    yield from (NO_ENTRIES, _fill(position), applied(LEADER))
+    yield from hold_only(NO_ELECTION, requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2), Step("stop_holding"))
+    yield from _apply_until(position, is_busy=boundary.is_busy)
+    yield Step("release", roles=LEADER, pause=10)
+
+
+def _apply_until(position: int, *, is_busy: bool) -> Iterator[Step]:
+    if is_busy:
+        yield Step("hold_service", roles=FOLLOWER, at=position)
+    yield applied(FOLLOWER, position)
 
 
 def lagging_applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
