@@ -3,8 +3,8 @@
 `ScenarioRun` chooses a step's servers in the running cluster, and executes lines of Python which are later printed
 unchanged. A step that is impossible at its time, such as a restart without a crashed server, has no lines.
 
-A step whose kind begins with `await_` sleeps until the cluster is in a state (labrun.hunt.cluster_view), or until a
-limit that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly.
+A step whose kind begins with `await_` sleeps until the cluster is in a state (labrun.hunt.waits), or until a limit
+that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from collections.abc import Callable, Iterable, Iterator
 from types import CodeType
 from typing import NamedTuple
 
-from labrun.hunt.cluster_view import Server
 from labrun.hunt.habits import Habits
 from labrun.hunt.situations import Situations
-from labrun.hunt.steps import WAIT, Scenario, Step
+from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.hunt.waits import WAITS
 from labrun.parts import is_service_test
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
@@ -39,10 +39,6 @@ CONFIG: dict[str, dict[str, int | bool]] = {"2D": {"snapshot": True}, "3B": {"ma
 CLIENTS = 3  # in lab 3: they use the service during the whole scenario
 
 POLL = 20  # ms between two looks at the state for which a step waits
-ELECTION_LIMIT = Step("wait", timeouts=6)
-TIMEOUT_LIMIT = Step("wait", timeouts=2)
-REPLICATION_LIMIT = Step("wait", beats=20)  # a leader may back up by one entry at each heartbeat
-REPLICATION_GUESS = Step("wait", beats=2)  # in place of a wait, if the messages do not show the logs
 
 
 class _Poll(NamedTuple):
@@ -117,15 +113,25 @@ class ScenarioRun:
 
     def _lines_of(self, step: Step) -> Iterator[str | _Poll]:
         """Yield the lines of a step and of its pause, and keep the step if it has an effect."""
-        lines = getattr(self, step.kind)(step)
+        lines = self._await(step) if step.awaits_a_state else getattr(self, step.kind)(step)
         first = list(itertools.islice(lines, 1))
         if first or step.has_pause or step.kind == "cast":
             self.steps.append(step)
-            if step.kind == "cast" or (first and not isinstance(first[0], _Poll)):
+            if step.kind == "cast" or (first and not step.awaits_a_state):
                 self.timed_steps.append(step.with_pause_of(WAIT))
         for line in itertools.chain(first, lines, self._pause(step)):
             self.step_lines += not isinstance(line, _Poll) or line.number == 1
             yield line
+
+    def _await(self, step: Step) -> Iterator[_Poll]:
+        servers = [i for i in self._servers(step.roles or EVERY_ROLE) if i in self._live - self._disconnected]
+        state = WAITS[step.kind](step, self._view, servers)
+        for number in range(1, min(self._habits.pause_of(state.limit), self._time_left) // POLL + 1):
+            if state.is_reached():
+                return
+            self._count_time(POLL)
+            yield _Poll(number, state.text)
+        self.has_missed_a_state |= not state.is_reached()
 
     def _pause(self, step: Step) -> Iterator[str]:
         if (pause := min(self._habits.pause_of(step), self._time_left)) > 0:
@@ -172,68 +178,6 @@ class ScenarioRun:
     def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
         yield from ()
-
-    def await_leader(self, step: Step) -> Iterator[_Poll]:
-        """Wait until a connected server leads the newest term: one with the step's roles, or any."""
-        yield from self._await_leader(step, "there is a leader", 1)
-
-    def await_election(self, step: Step) -> Iterator[_Poll]:
-        """Wait until a server wins another election: one with the step's roles, or any."""
-        yield from self._await_leader(step, "there is a new leader", self._view.elections + 1)
-
-    def _await_leader(self, step: Step, state: str, elections: int) -> Iterator[_Poll]:
-        view, wanted = self._view, self._live - self._disconnected
-        if step.roles:
-            wanted &= set(self._servers(step.roles))
-            state = f"server {' or '.join(map(str, sorted(wanted)))} leads"
-
-        def is_reached() -> bool:
-            return view.elections >= elections and view.leader in wanted and view.servers[view.leader].leads
-
-        yield from self._await(state, is_reached, ELECTION_LIMIT if wanted else WAIT)
-
-    def await_timeout(self, step: Step) -> Iterator[_Poll]:
-        """Wait until each of the step's servers starts another election, unless it leads."""
-        servers = self._view.servers
-        before = {i: servers[i].timeouts for i in self._choose(step, self._live) if not servers[i].leads}
-        state = f"the election timer expires on {_named(before)}"
-        yield from self._await(state, lambda: all(servers[i].timeouts > n for i, n in before.items()), TIMEOUT_LIMIT)
-
-    def await_entry(self, step: Step) -> Iterator[_Poll]:
-        """Wait until the step's servers have the leader's entry at the step's index, or else its last entry."""
-        log = self._leaders_log()[: step.at or None]
-        yield from self._await_log(step, f"entry {len(log)} is on", lambda server: server.log[: len(log)] == log)
-
-    def await_snapshot(self, step: Step) -> Iterator[_Poll]:
-        """Wait until a snapshot up to the step's index, or else any snapshot, has reached the step's servers."""
-        yield from self._await_log(step, "a snapshot reaches", lambda server: server.offered >= max(1, step.at))
-
-    def await_applied(self, step: Step) -> Iterator[_Poll]:
-        """Wait until the services of the step's servers have received the step's index, or the leader's last one."""
-        index = step.at or len(self._leaders_log())
-        yield from self._await_each(step, f"entry {index} is applied on", lambda server: server.applied >= index)
-
-    def _await_log(self, step: Step, state: str, has_it: Callable[[Server], bool]) -> Iterator[_Poll]:
-        yield from self._await_each(
-            step, state, has_it, REPLICATION_LIMIT if self._view.knows_logs else REPLICATION_GUESS
-        )
-
-    def _await_each(
-        self, step: Step, state: str, has_it: Callable[[Server], bool], limit: Step = REPLICATION_LIMIT
-    ) -> Iterator[_Poll]:
-        chosen, servers = self._choose(step, self._live - self._disconnected), self._view.servers
-        yield from self._await(f"{state} {_named(chosen)}", lambda: all(has_it(servers[i]) for i in chosen), limit)
-
-    def _await(self, state: str, is_reached: Callable[[], bool], limit: Step) -> Iterator[_Poll]:
-        for number in range(1, min(self._habits.pause_of(limit), self._time_left) // POLL + 1):
-            if is_reached():
-                return
-            self._count_time(POLL)
-            yield _Poll(number, state)
-        self.has_missed_a_state |= not is_reached()
-
-    def _leaders_log(self) -> tuple[int, ...]:
-        return () if self._view.leader is None else self._view.servers[self._view.leader].log
 
     def look(self, step: Step) -> Iterator[str]:
         """Call GetState of all servers, because the paper's rules check the answers."""
@@ -375,11 +319,6 @@ class ScenarioRun:
 
 def _sleep(ms: int) -> str:
     return f"cfg.sleep({ms / 1000:g})"
-
-
-def _named(servers: Iterable[int]) -> str:
-    numbers = list(map(str, servers))
-    return f"server{'s' * (len(numbers) > 1)} {', '.join(numbers)}"
 
 
 def _each(servers: Iterable[int], line: str) -> Iterator[str]:

@@ -22,7 +22,7 @@ EVERY_ROLE = 127
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # the name of a method of ScenarioRun
+    kind: str  # the name of a method of ScenarioRun, or of a function in labrun.hunt.waits
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms

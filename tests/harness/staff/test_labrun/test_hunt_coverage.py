@@ -18,6 +18,7 @@ from labrun.hunt.generate import from_pattern
 from labrun.hunt.patterns import Pattern, patterns_of
 from labrun.hunt.phrases import requests, stored
 from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
+from labrun.hunt.scenario import as_test
 from labrun.hunt.search import Hunt
 from labrun.hunt.situations import Boundary
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
@@ -192,3 +193,15 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
     found = Hunt(Target(locate.find(str(SOLUTIONS / "plain/unchanged.py"), REPOSITORY), "2A"), 1, amount).run()
     assert found is not None
     assert (len(runs), found.is_out_of_time) == (end, True)
+
+
+def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
+    target = changed(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
+    failed = next(run for run in runs_of(target, pattern_for(Boundary("log end", -1)), 20) if run.kind)
+    assert any("# wait until" in line for line in failed.lines)
+    (lab.pytester.path / "test_scenario.py").write_text(as_test(failed.scenario, failed.lines, f"seed={failed.seed}"))
+    done = run_module("pytest", "test_scenario.py", "--raft", "changed.py", cwd=lab.pytester.path)
+    trial = target.trial(failed.scenario, failed.seed)
+    with pytest.raises(Exception, match=r"at \d+\.\d+ s") as raised:
+        trial.run()
+    assert str(raised.value) in done.stdout

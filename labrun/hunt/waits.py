@@ -1,0 +1,89 @@
+"""The states for which steps wait. Each function here is a kind of step, and gets the step's connected servers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from labrun.hunt.cluster_view import ClusterView, Log, Server
+from labrun.hunt.steps import WAIT, Step
+
+ELECTION_LIMIT = Step("wait", timeouts=6)
+TIMEOUT_LIMIT = Step("wait", timeouts=2)
+REPLICATION_LIMIT = Step("wait", beats=20)  # a leader may back up by one entry at each heartbeat
+REPLICATION_GUESS = Step("wait", beats=2)  # in place of a wait, if the messages do not show the logs
+
+
+class State(NamedTuple):
+    text: str  # completes "wait until ..."
+    is_reached: Callable[[], bool]
+    limit: Step  # its pause is the longest wait
+
+
+def await_leader(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """One of the servers leads the newest term."""
+    return _leader(step, view, servers, "there is a leader", elections=1)
+
+
+def await_election(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """One of the servers wins another election."""
+    return _leader(step, view, servers, "there is a new leader", elections=view.elections + 1)
+
+
+def await_timeout(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """Each of the servers starts another election, unless it leads."""
+    before = {i: view.servers[i].timeouts for i in servers if not view.servers[i].leads}
+    text = f"the election timer expires on {_named(list(before))}"
+    return State(text, lambda: all(view.servers[i].timeouts > count for i, count in before.items()), TIMEOUT_LIMIT)
+
+
+def await_entry(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """The servers have the leader's entry at the step's index, or else its last entry."""
+    log = _leaders_log(view)[: step.at or None]
+    is_reached = _each(view, servers, lambda server: server.log[: len(log)] == log)
+    return State(f"entry {len(log)} is on {_named(servers)}", is_reached, _limit_for_messages(view))
+
+
+def await_snapshot(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """A snapshot up to the step's index, or else any snapshot, has reached the servers."""
+    is_reached = _each(view, servers, lambda server: server.offered >= max(1, step.at))
+    return State(f"a snapshot reaches {_named(servers)}", is_reached, _limit_for_messages(view))
+
+
+def await_applied(step: Step, view: ClusterView, servers: list[int]) -> State:
+    """The services of the servers have received the step's index, or else the leader's last one."""
+    index = step.at or len(_leaders_log(view))
+    is_reached = _each(view, servers, lambda server: server.applied >= index)
+    return State(f"entry {index} is applied on {_named(servers)}", is_reached, REPLICATION_LIMIT)
+
+
+WAITS = {
+    wait.__name__: wait
+    for wait in (await_leader, await_election, await_timeout, await_entry, await_snapshot, await_applied)
+}
+"""By kind of step."""
+
+
+def _leader(step: Step, view: ClusterView, servers: list[int], text: str, *, elections: int) -> State:
+    def is_reached() -> bool:
+        return view.elections >= elections and view.leader in servers and view.servers[view.leader].leads
+
+    if step.roles:
+        text = f"server {' or '.join(map(str, servers))} leads"
+    return State(text, is_reached, ELECTION_LIMIT if servers else WAIT)
+
+
+def _each(view: ClusterView, servers: list[int], test: Callable[[Server], bool]) -> Callable[[], bool]:
+    return lambda: all(test(view.servers[i]) for i in servers)
+
+
+def _leaders_log(view: ClusterView) -> Log:
+    return () if view.leader is None else view.servers[view.leader].log
+
+
+def _limit_for_messages(view: ClusterView) -> Step:
+    return REPLICATION_LIMIT if view.knows_logs else REPLICATION_GUESS
+
+
+def _named(servers: list[int]) -> str:
+    return f"server{'s' * (len(servers) > 1)} {', '.join(map(str, servers))}"
