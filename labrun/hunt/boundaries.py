@@ -49,9 +49,9 @@ def _agree(at: int) -> Iterator[Step]:
     yield from (_fill(at), applied(EVERY_ROLE))
 
 
-def _snapshot_arrives(rng: Random, index: int, *, would_refuse: bool = True) -> Iterator[Step]:
+def _snapshot_arrives(rng: Random, index: int, *, needs_refusal: bool = True) -> Iterator[Step]:
     """Wait for the snapshot. A leader that advances nextIndex when it sends needs the follower's refusal first."""
-    if would_refuse and rng.random() < 0.5:
+    if needs_refusal and rng.random() < 0.5:
         yield from (applied(LEADER, index), *hold_only(NO_ELECTION))
     yield Step("await_snapshot", roles=FOLLOWER, at=index, pause=10)
 
@@ -65,10 +65,11 @@ def _diverge(agreed: int, end: int) -> Iterator[Step]:
 def _use_follower(rng: Random) -> Iterator[Step]:
     """Make the follower show what it has kept: it restarts, asks for votes, gets the held messages, or leads."""
     yield Step("look")  # finds a deadlock, which a restart would end
+    asks_for_votes = (requests(EVERY_ROLE, FOLLOWER), NO_ELECTION, timed_out(FOLLOWER))
+    yield from maybe(rng, *asks_for_votes)
     restart = rng.choice(["first", "last", "never"])  # it shows mistakes in the saved state, and hides others
     if restart == "first":
-        yield Step("bounce", roles=FOLLOWER)
-    yield from maybe(rng, requests(EVERY_ROLE, FOLLOWER), NO_ELECTION, timed_out(FOLLOWER))
+        yield from (Step("bounce", roles=FOLLOWER), *maybe(rng, *asks_for_votes))
     yield from (Step("stop_holding"), Step(rng.choice(["release", "lose"]), beats=2))
     if rng.random() < 0.25:
         yield from (Step("await_leader"), stored(FOLLOWER), *elect(FOLLOWER), *lose_held())
@@ -87,7 +88,7 @@ def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
         yield from _agree(agreed)
         yield from (replies(EVERY_ROLE, LEADER), _fill(end), stored(FOLLOWER))
         yield from hold_only(NO_ELECTION, NO_ENTRIES, _fill(last))
-    yield from _snapshot_arrives(rng, index, would_refuse=boundary.conflicts or boundary.offset < 0)
+    yield from _snapshot_arrives(rng, index, needs_refusal=boundary.offset < 0 and not boundary.conflicts)
     yield from _use_follower(rng)
 
 
@@ -150,7 +151,7 @@ def _first_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
         yield replies(FOLLOWER)
     yield from _apply_until(position, is_busy=boundary.is_busy)
     yield from (NO_ENTRIES, Step("release", roles=LEADER), _fill(index + rng.choice(TAILS)))
-    yield from _snapshot_arrives(rng, index, would_refuse=boundary.offset < 0)
+    yield from _snapshot_arrives(rng, index, needs_refusal=boundary.offset < 0)
 
 
 def _late_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:

@@ -291,7 +291,7 @@ NEEDED = [
     ("server_far_behind", 3, "askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
     ("lagging_follower", 3, "InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
     ("only_a_snapshot", 3, "snapshotSender.send | if not (arrived", "without arrived", "failed to reach agreement"),
-    ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "failed to reach agreement"),
+    ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "acknowledged entry"),
     ("forgotten_term", 3, "followNewerTerm | self.persist()", "delete", "increases monotonically"),
     ("conflict_after_snapshot", 3, "backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
     ("snapshot_after_conflict", 3, "backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
