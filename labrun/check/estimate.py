@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
 from labrun.check.results import Flaw, Results, Tally
 from labrun.lab_files import HOME, MANIFEST
 from labrun.scoring import Counted, Policy, cost_of_hunt
@@ -57,8 +57,7 @@ def _share(policy: Policy, results: Results, test: str) -> float | None:
     among them, so the grader's way also counts alone.
     """
     scoring = replace(policy.scoring, not_run="leave out")
-    of_grader = [REAL if policy.mode == "real" else ISOLATED]
-    groups: list[Sequence[Check]] = [[TESTS, RACE, ISOLATED, REAL], of_grader, [RACE] * (policy.mode == "race")]
+    groups = [[TESTS, RACE, ISOLATED, REAL], [ISOLATED, REAL], [RACE] * (policy.mode == "race")]
     counts = [_count(policy, [results.tally(check, test) for check in group]) for group in groups]
     return min((scoring.share(counted) for counted in counts if counted.known), default=None)
 

@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
-from labrun.check.checks import HUNT, REAL, TESTS, Check, Part
+from labrun.check.checks import HUNT, ISOLATED, REAL, TESTS, Check, Part
 from labrun.check.jobs import Job, Process
 from labrun.check.planner import Planner
-from labrun.check.results import Finding, Outcome, Results
+from labrun.check.results import Finding, Outcome, Results, flaw_of
 
 POLL = 0.05  # s
 START_UP = 1.0  # s that a job needs before its first trial
@@ -114,12 +114,15 @@ class Runner:
     def _complete(self, part: Part) -> None:
         """After a failure, end only the trials that matter for the screen.
 
-        An earlier test usually shows a mistake more simply. The points need a trial of each graded test.
+        An earlier test usually shows a mistake more simply. The points need a trial of each graded test, and with
+        isolated servers unless a test fails even without them.
         """
         finding = self.results.findings_in(part)[0]
         earlier = part.tests[: part.tests.index(finding.record.test)] if finding.record.test in part.tests else ()
         among = {*(part.tests if finding.check != TESTS.name else earlier), *self.graded}
-        checks = [c for c in self.checks if c == TESTS or (c.name == finding.check != HUNT.name and self.graded)]
+        is_plain = finding.check == TESTS.name and flaw_of(finding.record) == "failure"
+        for_points = {finding.check, *([] if is_plain else [ISOLATED.name])} - {HUNT.name} if self.graded else set()
+        checks = [check for check in self.checks if check == TESTS or check.name in for_points]
         while True:
             needed = {(check, test) for check in checks for test in self.planner.untried(part, check) if test in among}
             for process in list(self._processes):

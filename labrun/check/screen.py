@@ -116,7 +116,7 @@ class Screen:
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
             if self.finding and not any(e.has_lost for e in every):
-                yield "the finding below costs no points, but it shows a real mistake"
+                yield "the finding below has cost no points so far, but it shows a real mistake"
 
     # --- below the table ---
 

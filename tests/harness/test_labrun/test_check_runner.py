@@ -273,11 +273,16 @@ def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
     text = text_of(Machine(fails("isolated", "TestX2B"), policy=POLICY).check())
     assert "estimate: 50 of 90 points" in text
     assert "not run yet, and worth 30 more points: 2C\n" in text
-    assert "costs no points" not in text
+    assert "cost no points" not in text
+
+
+def test_harmless_finding_does_not_hide_a_failure_with_isolated_servers() -> None:
+    verdicts = {"tests": {"cause": "paper"}, "isolated": {"cause": "lab"}}
+    assert "estimate: 0 of 90" in text_of(Machine(lambda check, *_: verdicts.get(check, {}), policy=POLICY).check())
 
 
 def test_finding_that_costs_no_points_says_so() -> None:
-    assert "costs no points" in text_of(Machine(fails("hunt", "TestHunt2A", cause="paper"), policy=POLICY).check())
+    assert "cost no points" in text_of(Machine(fails("hunt", "TestHunt2A", cause="paper"), policy=POLICY).check())
 
 
 @pytest.mark.parametrize("counts", [False, True])
