@@ -44,7 +44,6 @@ DEFECTS: Diagnoses = (
     replication.next_index_below_1,
     rules.broken_rule,
     replication.removed_accepted_entries,
-    replication.refused_what_it_had_accepted,
     *LOCKS,
     interface.wrong_return_value,
     interface.wrong_term_from_start,

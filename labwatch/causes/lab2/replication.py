@@ -353,30 +353,6 @@ def removed_accepted_entries(trial: TrialIndex) -> Iterator[str]:
             )
 
 
-def refused_what_it_had_accepted(trial: TrialIndex) -> Iterator[str]:
-    """After InstallSnapshot, a follower refused a PrevLogIndex up to which it had accepted its leader's entries."""
-    accepted: dict[tuple[int, int, int | None], Call] = {}  # by follower, incarnation and term: with the highest index
-    installed: dict[tuple[int, int, int | None], Call] = {}  # the last InstallSnapshot that ends before this index
-    for call, began in trial.received("append", "install") if trial.counts_from_one() else ():
-        key = began.server, began.incarnation, call.term
-        known, install = accepted.get(key), installed.get(key)
-        if call.kind == "install":
-            if known and (call.message.lastincludedindex or known.last) < known.last:
-                installed[key] = call
-        elif call.answer.success and (known is None or call.last > known.last):
-            accepted[key] = call
-            installed.pop(key, None)
-        elif known and install and call.log_differs and call.previous == known.last:
-            snapshots = (e.index for e in trial.servers[began.server].snapshots if e.time <= began.time)
-            if max(snapshots, default=0) < known.last:  # a Raft may refuse an index that its snapshot covers
-                yield (
-                    f"server {began.server} accepted entries up to {known.last} at {at(known.began)}, and refused "
-                    f"PrevLogIndex {known.last} of the same leader at {at(began)}. In between, it received a snapshot "
-                    f"up to index {install.message.lastincludedindex}: a follower keeps the entries that follow a "
-                    f"snapshot which its log matches (Figure 13, rule 6){GUESS}; see {trial.handler('install')}"
-                )
-
-
 def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
     """Most messages from a leader to a follower brought entries that the follower had accepted long before.
 

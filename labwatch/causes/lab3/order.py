@@ -18,7 +18,6 @@ RAFT_FAULTS: lab2.Diagnoses = (
     interface.start_on_a_follower,
     rules.broken_rule,
     replication.removed_accepted_entries,
-    replication.refused_what_it_had_accepted,
     interface.wrong_return_value,
     interface.wrong_term_from_start,
     interface.wrong_first_index,

@@ -24,13 +24,12 @@ from labwatch.causes.lab2.replication import (
     lost_call_taken_for_refusal,
     majority_not_committed,
     next_index_below_1,
-    refused_what_it_had_accepted,
 )
 from labwatch.source.lines import Complaint, Line, Source
 from labwatch.views.trial_index import Evidence, TrialIndex
 from raft._harness.failures import FailureKind
 from raft.api import ApplyMsg
-from raft.raft import InstallSnapshotArgs, InstallSnapshotReply, LogEntry, RequestVoteArgs, RequestVoteReply
+from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import observe_trial
 from staff.support.paths import SOLUTIONS
 from staff.test_labwatch.test_raft_rules import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
@@ -422,16 +421,6 @@ def test_entry_after_a_newer_snapshot_counts_if_the_service_has_rejected_it(fail
     trial.apply(1, 2, "b")
     said = list(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]), failure=failure))))
     assert ["put index 2 on applyCh, after a snapshot up to index 10" in cause for cause in said] == [True] * count
-
-
-@pytest.mark.parametrize(("covered", "count"), [(1, 1), (3, 0)])
-def test_follower_refuses_entries_that_it_had_before_a_snapshot(covered: int, count: int) -> None:
-    trial = FakeTrial()
-    trial.append(0, 1, 1, entries="1a 1b 1c")
-    trial.call(0, 1, InstallSnapshotArgs(1, 0, covered, 1, b"s"), InstallSnapshotReply(1))
-    trial.call(0, 1, appending(0, 1, prev=3), PlainReply(1, False))
-    said = list(refused_what_it_had_accepted(TrialIndex(Evidence(trial.journal, Source([])))))
-    assert [cause.startswith("server 1 accepted entries up to 3 at ") for cause in said] == [True] * count
 
 
 def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
