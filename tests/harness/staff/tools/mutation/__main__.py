@@ -58,7 +58,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--again", choices=["tests", "hunt"], help="measure this stage again where no lab test has caught the change")
     add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="keeps the results")
     add("--report", action="store_true", help="measure nothing, and report the stored results")
-    add("--causes", action="store_true", help="also report where the likely causes point")
+    add("--causes", action="store_true", help="also report which lines the facts and likely causes name")
     add("--show", action="store_true", help="measure nothing, and print each change as a diff")
     add("--write", type=Path, metavar="FOLDER", help="measure nothing, and write the solution; with --only, changed")
     options = parser.parse_args(argv)
