@@ -64,13 +64,22 @@ def _as_header(table: Table, row: int) -> Header:
     kinds = {c: kind for c, cell in enumerate(cells) if (kind := KINDS.get(letters(cell)))}
     named = len(kinds)
     if not any("@" in cell for cell in cells):
-        for c, title in enumerate(cells):
-            below = [other[c].strip() for other in table[row + 1 :] if c < len(other) and other[c].strip()]
+        for c, (title, below) in enumerate(zip(cells, _filled_cells(table[row + 1 :], len(cells)), strict=True)):
             if below and kinds.get(c, "id") == "id" and EMAIL.fullmatch(below[0]):
                 kinds[c] = "email"
             elif kinds.get(c, "id") == "id" and not re.search(r"\d", title) and _are_participants(below):
                 kinds[c] = "participant"
     return Header(row, dict(sorted(kinds.items())), named)
+
+
+def _filled_cells(rows: Table, width: int) -> list[list[str]]:
+    """The cells that are not empty, for each of the first `width` columns. Rows may be much shorter than that."""
+    columns: list[list[str]] = [[] for _ in range(width)]
+    for row in rows:
+        for column, cell in zip(columns, row, strict=False):
+            if text := cell.strip():
+                column.append(text)
+    return columns
 
 
 def _are_participants(cells: Sequence[str]) -> bool:
