@@ -327,7 +327,7 @@ class Terminal:
 
 
 def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: LastScreen) -> None:
-    omitted = " (likely causes above)" if record.causes and not screen.causes else ""
+    omitted = " (likely causes above)" if not (screen.causes or screen.has_all_causes) else ""
     reporter.write_sep("=", f"lab: first failure, {record.test}{omitted}")
     for line in screen.message:
         reporter.write_line(line, red=True, bold=True)
