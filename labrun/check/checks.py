@@ -41,6 +41,11 @@ def checks_for(policy: Policy | None, *, can_isolate: bool = sys.platform != "wi
     return checks
 
 
+def hunt_of(part: str) -> str:
+    """Return the name under which a part's hunt runs as a test."""
+    return f"TestHunt{part}"
+
+
 @dataclass(frozen=True)
 class Part:
     """The selected tests of one part of the lab."""
@@ -57,5 +62,5 @@ class Part:
     def tests_of(self, check: Check) -> list[str]:
         """Return the tests that a check runs. A hunt counts as one test."""
         if check.name == HUNT.name:
-            return [f"TestHunt{self.name}"] if self.is_hunted else []
+            return [hunt_of(self.name)] if self.is_hunted else []
         return [test for test in self.tests if check == TESTS or test not in self.scenarios]

@@ -8,9 +8,10 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, hunt_of
 from labrun.check.results import Flaw, Results, Tally
 from labrun.lab_files import HOME, MANIFEST
+from labrun.parts import part_of
 from labrun.scoring import Counted, Policy, cost_of_hunt
 
 
@@ -20,6 +21,11 @@ def read_policy() -> Policy | None:
         return msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
     except (OSError, ValueError, KeyError, TypeError):
         return None
+
+
+def graded_tests(policy: Policy) -> set[str]:
+    """Return the tests that give points, and the hunts that can cost some."""
+    return {*policy.points, *(hunt_of(part_of(test)) for test in policy.points if policy.hunt_cost)}
 
 
 @dataclass(frozen=True)
@@ -38,7 +44,7 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     graded = [test for test in tests if test in policy.points]
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
-    hunt = results.tally(HUNT, f"TestHunt{part}")
+    hunt = results.tally(HUNT, hunt_of(part))
     in_hunt: list[Flaw] = ["failure", *_rules(policy)]
     cost = cost_of_hunt(points, policy.hunt_cost) if hunt.count(in_hunt) else 0
     return Estimate(

@@ -12,6 +12,7 @@ from labrun.check.jobs import Job
 from labrun.check.results import Finding, Results
 
 MAX_TRIALS = 500  # in a job
+FIRST_HUNT = 10.0  # s of a hunt that only serves the estimate of points
 REAL_SECONDS = 15.0  # a guess at a trial on real threads
 
 
@@ -43,7 +44,7 @@ class Planner:
         """Plan one trial each for some tests that have had none. The cores share these tests."""
         tests = [test for test in self.untried(part, check) if among is None or test in among]
         tests = [test for test in tests if not self._waiting(check)[test]]
-        return self._job(part, check, tests[: math.ceil(len(part.tests) / self.cores)], 0.0)
+        return self._job(part, check, tests[: math.ceil(len(part.tests) / self.cores)], FIRST_HUNT * (check == HUNT))
 
     def real_job(self, parts: Sequence[Part], graded: Collection[str], time_left: float) -> Job | None:
         """Plan trials on real threads, for the first of the parts with the fewest such trials."""

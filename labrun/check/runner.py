@@ -24,7 +24,7 @@ WEIGHTS = {"2A": 1, "2C": 3, "3A": 4, "3B": 3}  # of a part's share of the time;
 
 @dataclass
 class Runner:
-    """One run of --check. `graded` has the tests that give points; `progress` is called with the current part."""
+    """One run of --check. `graded` has the tests and hunts that decide points."""
 
     parts: Sequence[Part]
     checks: Sequence[Check]
@@ -32,7 +32,7 @@ class Runner:
     graded: Collection[str]
     cores: int
     start: Callable[[Job], Process]
-    progress: Callable[[Part, float], None]  # also gets the seconds that are left
+    progress: Callable[[Part, float], None]  # gets the current part, and the seconds that are left
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
     unjudged: int = field(default=0, init=False)  # trials for which the machine was too busy
@@ -114,14 +114,14 @@ class Runner:
     def _complete(self, part: Part) -> None:
         """After a failure, end only the trials that matter for the screen.
 
-        An earlier test usually shows a mistake more simply. The points need a trial of each graded test, and with
-        isolated servers unless a test fails even without them.
+        An earlier test usually shows a mistake more simply. The points need a trial of each graded test, and the
+        grader's other checks unless a test fails even without them.
         """
         finding = self.results.findings_in(part)[0]
         earlier = part.tests[: part.tests.index(finding.record.test)] if finding.record.test in part.tests else ()
         among = {*(part.tests if finding.check != TESTS.name else earlier), *self.graded}
         is_plain = finding.check == TESTS.name and flaw_of(finding.record) == "failure"
-        for_points = {finding.check, *([] if is_plain else [ISOLATED.name])} - {HUNT.name} if self.graded else set()
+        for_points = {finding.check, *([] if is_plain else [ISOLATED.name, HUNT.name])} if self.graded else set()
         checks = [check for check in self.checks if check == TESTS or check.name in for_points]
         while True:
             needed = {(check, test) for check in checks for test in self.planner.untried(part, check) if test in among}

@@ -14,7 +14,7 @@ import pytest
 
 from labrun.check import results as saved_results
 from labrun.check.checks import REAL, Part, checks_for
-from labrun.check.estimate import read_policy
+from labrun.check.estimate import graded_tests, read_policy
 from labrun.check.jobs import Job, Process
 from labrun.check.results import Results
 from labrun.check.runner import Runner
@@ -63,7 +63,7 @@ class CheckSession:
         cache, key = getattr(config, "cache", None), self._cache_key()
         fresh = Results(self._version(items), s.seeds.first)
         results = saved_results.load(cache, key, fresh, start_again=get_option(config, "--seed") is not None)
-        graded = self._policy.points if self._policy else {}
+        graded = graded_tests(self._policy) if self._policy else set()
         runner = Runner(parts, checks_for(self._policy), results, graded, self._cores, self._start, self._progress)
         self._screen = Screen(runner, self._policy, s.repeatable, self._selection, self._part_after(parts))
         began = time.monotonic()

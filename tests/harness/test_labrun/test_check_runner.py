@@ -11,7 +11,7 @@ import pytest
 from labrun.check import results as saved_results
 from labrun.check import runner as runner_module
 from labrun.check.checks import HUNT, ISOLATED, RACE, TESTS, Part, checks_for
-from labrun.check.estimate import estimate
+from labrun.check.estimate import estimate, graded_tests
 from labrun.check.jobs import Job
 from labrun.check.results import Outcome, Results
 from labrun.check.runner import Runner
@@ -62,7 +62,7 @@ class Machine:
 
     def check(self, seconds: float = 120) -> Screen:
         checks = checks_for(self.policy, can_isolate=self.can_isolate)
-        graded = self.policy.points if self.policy else ()
+        graded = graded_tests(self.policy) if self.policy else ()
         runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda part, left: None)
         self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
         with pytest.MonkeyPatch.context() as patch:
@@ -279,6 +279,13 @@ def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
 def test_harmless_finding_does_not_hide_a_failure_with_isolated_servers() -> None:
     verdicts = {"tests": {"cause": "paper"}, "isolated": {"cause": "lab"}}
     assert "estimate: 0 of 90" in text_of(Machine(lambda check, *_: verdicts.get(check, {}), policy=POLICY).check())
+
+
+@pytest.mark.parametrize(("cost", "points"), [(0, 30), (0.2, 24)])
+def test_harmless_finding_does_not_hide_a_hunt_that_costs_points(cost: float, points: int) -> None:
+    machine = Machine(lambda *_: {"cause": "paper"}, policy=replace(POLICY, hunt_cost=cost))
+    assert f"estimate: {points} of 90" in text_of(machine.check())
+    assert any(job.check == HUNT for job in machine.jobs) == bool(cost)
 
 
 def test_finding_that_costs_no_points_says_so() -> None:
