@@ -11,7 +11,9 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.wording import listed
 from labgrade.results.grades import (
+    Failure,
     Grade,
+    HuntResult,
     TestGrade,
     could_not_be_graded,
     hunt_summary,
@@ -38,7 +40,24 @@ def describe_test(t: TestGrade, rule: str) -> list[str]:
             lines.append(f"    with {shown_seeds(failure.seeds)}")
         if failure.repeat:
             lines.append(f"    repeat with: {failure.repeat}")
+        if advice := how_to_get_facts(failure):
+            lines.append(f"    {advice}")
     return lines
+
+
+def how_to_get_facts(failure: Failure | HuntResult) -> str:
+    """A sentence to follow the repeat command; "" if changes of fields cannot explain the failure.
+
+    Graded trials have no recording. Only a trial in virtual time, and in one process, gets one. A seed gives another
+    schedule there than on real threads or with --isolate, so the student needs several trials.
+    """
+    words = failure.repeat.split()
+    if not words or failure.cause not in ("lab", "died", "paper"):
+        return ""
+    steps = ["remove --isolate"] * ("--isolate" in words)
+    if "--hunt" not in words and (steps or "--sim" not in words):
+        steps.append("add --trials 20" if "--sim" in words else "add --sim --trials 20")
+    return f"To see which lines changed your servers' fields, {' and '.join(steps) or 'run this command'}."
 
 
 def closing_table(grades: Sequence[Grade], grading: Grading, tests: Sequence[str]) -> list[str]:
@@ -93,7 +112,7 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
             lines += [f"  warning: {warning} (in {count} trials)" for warning, count in t.warnings.items()]
     for found in g.hunted if not test else ():
         lines += ["", hunt_summary(found), *(f"    {line}".rstrip() for line in found.story.splitlines())]
-        lines.append(f"  repeat with: {found.repeat}")
+        lines += [f"  {line}" for line in (f"repeat with: {found.repeat}", how_to_get_facts(found)) if line]
     return lines
 
 

@@ -173,10 +173,13 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     told = Page(out / hostile / "feedback.html").words
     assert "ValueError: <img src=x onerror=alert(1)></script><script>alert(2)</script>" in told
     assert "Repeat with: pytest -m 2A -k TestMine2A --raft raft/raft.py --isolate --sim --seed 1" in told
+    advice = "To see which lines changed your servers' fields, remove --isolate and add --trials 20."
+    assert advice in told
     assert "Log of one trial" in told
     text = (out / hostile / "feedback.txt").read_text()
     assert "0 of 20 points" in text
     assert "repeat with: pytest -m 2A -k TestMine2A" in text
+    assert advice in text
     essay = next(name for name in everybody if "7001" in name)
     assert "hand in raft.py" in Page(out / essay / "feedback.html").words
     assert (out / essay / "feedback.txt").read_text().startswith(f"{essay}: no score\n")

@@ -6,10 +6,14 @@ import os
 import re
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from conftest import REPOSITORY, Lab
+from labgrade.results import grades
+from labgrade.results.texts import describe_test
+from labrun.record import Cause
 from labrun.solution.service import find_service
 from labrun.trials.evidence import Explanation, explain
 from labrun.trials.trial_run import LabTest
@@ -242,3 +246,22 @@ def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
     lab.variant("    def ticker(self):\n        pass\n")
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--isolate")
     result.stdout.fnmatch_lines(["*run this test with --sim --trials 20, and without --isolate", "*likely cause: *?*"])
+
+
+@pytest.mark.parametrize(
+    ("options", "cause", "advice"),
+    [
+        ("-k T --isolate --sim", "lab", "remove --isolate and add --trials 20"),
+        ("-k T --isolate", "died", "remove --isolate and add --sim --trials 20"),
+        ("-k T", "lab", "add --sim --trials 20"),
+        ("-k T --sim", "paper", "run this command"),
+        ("--hunt 20x --isolate", "lab", "remove --isolate"),
+        ("-k T --isolate --sim", "import", ""),
+        ("-k T --isolate --sim", "", ""),  # a stored failure without a cause
+    ],
+)
+def test_graded_failure_says_how_to_get_a_recording(options: str, cause: Cause, advice: str) -> None:
+    failure = grades.Failure("no leader", [1], f"pytest {options} --seed 1", cause=cause)
+    lines = describe_test(SimpleNamespace(passed=0, trials=1, failures=[failure]), "all")
+    after_command = lines[lines.index(f"    repeat with: {failure.repeat}") + 1 :]
+    assert after_command == [f"    To see which lines changed your servers' fields, {advice}."] * bool(advice)
