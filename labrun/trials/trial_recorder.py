@@ -23,6 +23,7 @@ class TrialRecorder(Recorder):
     def begin(self, world: World) -> Journal:
         """Return the journal that must observe the trial in this world."""
         scheduler = world.scheduler
+        scheduler.on_start = self.note_start
         return self.start(world.now, lambda: (scheduler.current.name, scheduler.current.number))
 
     def compile(self, module: ModuleType, path: str, watched: bool) -> CodeType | None:

@@ -144,8 +144,8 @@ class Scheduler:
         "_lowest_priority", "_next_check", "_patience", "_pool", "_report", "_root", "_signal_latencies",
         "_start_latencies", "_starter_latencies", "_starters", "_stretches", "_timer_latencies", "_timers_set",
         "_until_switch", "_watched", "closed", "current", "event_cost", "failure", "hashed", "left", "locks", "main",
-        "observer", "on_busy", "os_thread", "outside", "over", "ready", "started", "stretch_end", "threads", "timers",
-        "trace", "watched",
+        "observer", "on_busy", "on_start", "os_thread", "outside", "over", "ready", "started", "stretch_end",
+        "threads", "timers", "trace", "watched",
     )  # fmt: skip
 
     def __init__(
@@ -178,6 +178,7 @@ class Scheduler:
         self.observer: Observer | None = None
         self.outside: Outside | None = None
         self.on_busy: Callable[[FrameType], None] | None = None  # receives the frame of a thread that never waits
+        self.on_start: Callable[[int], None] | None = None  # receives a new thread's number, in the starting thread
 
         self.main = SimThread(MAIN_THREAD)
         self.main.greenlet = self._root = getcurrent()
@@ -442,6 +443,8 @@ class Scheduler:
         self.threads[thread.number] = thread
         if self.observer is not None:
             self.observer.started(thread)
+        if self.on_start is not None:
+            self.on_start(thread.number)
         if register is not None:
             register(thread)
         if self._start_latencies:

@@ -40,7 +40,7 @@ def rejected_message(state: StateIndex, variables: Variables) -> Iterator[Fact]:
 
 def _snapshot(state: StateIndex, put: Put) -> Iterator[Fact]:
     """The put of a snapshot, the fields that it was made from, and where the snapshot's data went when it arrived."""
-    yield _describe(put)
+    yield _describe(state, put)
     read = [variable for line in put.origin.stack[:1] for variable in state.code.variables_read(line)]
     steps = [s for s in state.steps if s.owner == put.owner and s.handling and s.handling.kind == "install"]
     received = [change for step in steps for change in step.changes if change.time <= put.origin.time]
@@ -64,7 +64,7 @@ def _puts(state: StateIndex) -> Iterator[tuple[Put | None, Put, int]]:
 
 def _both_puts(state: StateIndex, variables: Variables, before: Put | None, put: Put) -> Iterator[Fact]:
     owner, time = put.owner, put.origin.time
-    yield from map(_describe, filter(None, (put, before)))
+    yield from (_describe(state, each) for each in (put, before) if each)
     yield from state.facts(state.between(owner, [variables["applied"]], 0.0, time)[:-3:-1])
     if before is None and (crash := state.trial.servers[owner.server].crashes.get(owner.incarnation - 1)):
         yield from last_save(state, owner._replace(incarnation=owner.incarnation - 1), crash)
@@ -127,9 +127,11 @@ def put_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> Iterator[
     """The put of the message that an event reports."""
     wanted = _message_of(state, event)
     puts = [put for put in state.recording.puts if (put.owner, put.index, put.is_snapshot) == wanted]
-    return map(_describe, [put for put in puts if put.origin.event <= event.number][-1:])
+    for put in [put for put in puts if put.origin.event <= event.number][-1:]:
+        yield _describe(state, put)
 
 
-def _describe(put: Put) -> Fact:
+def _describe(state: StateIndex, put: Put) -> Fact:
     what = "a snapshot up to index" if put.is_snapshot else "entry"
-    return Fact.at(put.origin, put.owner, f"thread {put.origin.thread!r} put {what} {value_text(put.index)} on applyCh")
+    text = f"thread {put.origin.thread!r} put {what} {value_text(put.index)} on applyCh"
+    return state.action(put.origin, put.owner, text)

@@ -28,7 +28,9 @@ class Fact:
         return cls(origin.time, owner, text, origin.stack)
 
     def __str__(self) -> str:
-        return "  ".join(filter(None, (f"{self.time:.3f} s", str(self.owner or ""), self.text, _place(self.stack))))
+        return "  ".join(
+            filter(None, (f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack)))
+        )
 
 
 def describe_change(change: Change) -> str:
@@ -41,7 +43,7 @@ def describe_change(change: Change) -> str:
     return text
 
 
-def _place(stack: Sequence[Line]) -> str:
+def describe_place(stack: Sequence[Line]) -> str:
     """Name the line and its caller, because a correct helper may have been called by mistake."""
     lines = [line for line in stack if not line.function.startswith("<")] or stack  # such as <listcomp>
     callers = [line for line in lines[1:2] if lines[0].function != "__init__"]

@@ -111,4 +111,4 @@ def last_save(state: StateIndex, owner: Owner, until: float) -> Iterator[Fact]:
     saved = next((e for e in reversed(saves) if e.incarnation == owner.incarnation and e.time <= until), None)
     origin = state.recording.origins.get(saved.number) if saved else None
     if origin is not None:
-        yield Fact.at(origin, owner, f"saved for the last time before {until:.3f} s")
+        yield state.action(origin, owner, f"saved for the last time before {until:.3f} s")

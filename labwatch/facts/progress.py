@@ -163,7 +163,8 @@ class Progress:
             return
         yield from self._last(owner, "commit", "applied")
         for put in [put for put in state.recording.puts if put.owner == owner][-1:]:
-            yield Fact.at(put.origin, owner, f"put its last message on applyCh, with index {value_text(put.index)}")
+            text = f"put its last message on applyCh, with index {value_text(put.index)}"
+            yield state.action(put.origin, owner, text)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
         yield from state.stalled(owner, state.code.uses("put"), since)
 

@@ -62,7 +62,7 @@ def _snapshot_without(state: StateIndex, service: ServiceIndex, write: Operation
     first = min(made, key=lambda event: event.number, default=None)
     if first is not None and (origin := state.recording.origins.get(first.number)):
         text = f"made the first snapshot that covers entry {index}, up to index {first.index}"
-        yield Fact.at(origin, Owner("service", first.server, first.incarnation), text)
+        yield state.action(origin, Owner("service", first.server, first.incarnation), text)
 
 
 def _effects(state: StateIndex, server: int, write: Operation, until: float) -> Iterator[Fact]:

@@ -12,7 +12,7 @@ from itertools import islice
 
 from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
-from labwatch.facts.fact import Fact, describe_change
+from labwatch.facts.fact import Fact, describe_change, describe_place
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
@@ -161,6 +161,17 @@ class StateIndex:
     def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
         for change in changes:
             yield Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
+
+    def action(self, origin: Origin, owner: Owner, text: str) -> Fact:
+        """Describe a call into the lab. A thread whose target is the lab's method gets the line that started it."""
+        if not origin.stack and (start := self.describe_start(origin)):
+            text += f"; {start}"
+        return Fact.at(origin, owner, text)
+
+    def describe_start(self, origin: Origin) -> str:
+        """Say where the solution started the thread of an origin; "" if it did not."""
+        start = self.recording.starts.get(origin.ident)
+        return f"the thread was started {describe_place(start.stack)}" if start and start.stack else ""
 
     def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
         """Describe a decision with the fields that its condition reads."""

@@ -111,6 +111,12 @@ class Recorder:
 
         return make_and_follow
 
+    @_guarded
+    def note_start(self, ident: int) -> None:
+        """Record where the running thread starts another one, which may still run when the recording begins."""
+        if self._is_on or self._next_switch != math.inf:
+            self.recording.starts[ident] = self._origin()
+
     def finish(self, error: BaseException | None) -> Recording:
         """End the recording. `error` is the solution's exception, if one has ended the trial."""
         self._stop()

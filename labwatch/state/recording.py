@@ -146,6 +146,7 @@ class Recording:
     # By owner, file and line: the last assignment to a field that left its value as it was.
     idle_writes: dict[tuple[Owner, str, int], tuple[float, Line]] = field(default_factory=dict)
     origins: dict[int, Origin] = field(default_factory=dict)  # of the journal's events, by their numbers
+    starts: dict[int, Origin] = field(default_factory=dict)  # where each thread was started, by its number
     aliases: list[Alias] = field(default_factory=list)  # all that existed at some time, once for each pair of paths
     raised: Raise | None = None  # of the exception that ended the trial
     error: Exception | None = None  # an internal error that ended the recording

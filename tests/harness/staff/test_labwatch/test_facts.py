@@ -95,6 +95,12 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestSnapshotBasic2D",
         r"thread 'server \d applier' put entry \d+ on applyCh  in applier .*\n.*put entry \d+ on applyCh",
     ),
+    "a thread whose target is put": (
+        "                self.applyCh.put(message)\n",
+        f"                self.go('courier', self.applyCh.put, message){MARK}\n",
+        "TestSnapshotBasic2D",
+        r"courier' put entry \d+ on applyCh; the thread was started in go .* from applier \(@\)",
+    ),
     "removed entries": (
         "            reply.Success = True\n",
         "            reply.Success = True\n            if prev + len(entries) < self.lastIndex():\n"
