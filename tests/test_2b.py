@@ -78,7 +78,7 @@ def TestRPCBytes2B(make_config):
         got = cfg.bytesTotal() - bytes_before
         expected = servers * sent
         if got > expected + 50000:
-            cfg.fail(f"too many RPC bytes; got {got}, expected {expected}")
+            cfg.fail(f"too many RPC bytes; got {got}, expected {expected}", kind="RPC bytes")
 
         cfg.end()
 

@@ -105,7 +105,9 @@ def _last_look_at_log(state: StateIndex, variables: Variables, event: j.Applied)
         decisions = state.decisions_in_handler(call)
         log = variables["log"][:1]
         looks = [d for d in decisions if any(read[:1] == log for read in state.code.variables_read(d.line))]
-        for decision in [decision for decision in looks if decision.outcome][:1] or looks[-1:]:
+        guards = {at[:2] for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
+        checks = [decision for decision in decisions if decision in looks or decision.line[:2] in guards]
+        for decision in [decision for decision in looks if decision.outcome][:1] or checks[-1:]:
             yield state.decided(decision, f"accepted {describe_request(call)}; ")
         yield from state.facts(c for step in state.steps if step.handling is call for c in step.of(variables["log"]))
 

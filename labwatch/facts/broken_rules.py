@@ -13,7 +13,7 @@ from labwatch.facts.lost_state import Variables, last_save
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, is_constant, variable_of
 from labwatch.raft_rules import Broken
-from labwatch.state.recording import Owner
+from labwatch.state.recording import Change, Owner
 from labwatch.views.trial_index import Call
 
 SUBJECTS: dict[str, tuple[Name, ...]] = {
@@ -53,8 +53,11 @@ def changes_behind_rule(state: StateIndex, variables: Variables) -> Iterator[Fac
     if last and last[0].time < first.time and second.is_sending and first.owner != second.owner:
         yield from state.facts(last[:1])
         yield from islice(state.unchanged(second.owner, subjects[0], first.time, second.time), 1)
-    yield from (fact for change in last[:1] for fact in state.with_reason(change))
-    yield from state.facts(change for change in last[1:] if not is_constant(change))
+    first_cause = min(filter(_is_decrease, last), key=state.position.__getitem__, default=None)
+    is_about_progress = subjects[0] in (variables["applied"], variables["commit"])  # which only grow
+    for change in [first_cause] if first_cause and is_about_progress else last[:1]:
+        yield from state.with_reason(change, second.time)
+    yield from state.facts(change for change in last if not is_constant(change))
     if broken.rule.endswith("not saved"):
         yield from last_save(state, second.owner, second.time)
     yield from state.facts(state.last_changes(first.owner, subjects[:1], first.time))
@@ -67,6 +70,11 @@ def changes_behind_rule(state: StateIndex, variables: Variables) -> Iterator[Fac
     yield from state.facts(between[:1] + between[:-4:-1])
     yield from first.put()
     yield from state.facts(c for c in state.last_changes(first.owner, subjects[1:], first.time) if not is_constant(c))
+
+
+def _is_decrease(change: Change) -> bool:
+    is_field = len(change.path) == len(variable_of(change))
+    return is_field and type(change.old) is int and type(change.new) is int and change.new < change.old
 
 
 def _subjects(broken: Broken, variables: Variables) -> list[Variable]:

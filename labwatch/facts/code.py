@@ -45,7 +45,7 @@ class Code:
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
         """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
         test = _condition_of(self._statements.get(line[:2]))
-        found = {}
+        found = self.local_sources(line) if isinstance(test, ast.Name) else {}
         for node in ast.walk(test) if test else ():
             name, values = "", list[ast.expr]()
             if variable := self._variable(node):
@@ -56,6 +56,47 @@ class Code:
                 if isinstance(value, ast.Compare | ast.BoolOp):
                     found[name] = self._lines[value]
         return found
+
+    def local_sources(self, line: Line) -> dict[str, Line]:
+        """The local variables that a line reads, each with its last assignment. A loop's body counts for its test."""
+        statement = self._statements.get(line[:2])
+        if statement is None:
+            return {}
+        end = statement.end_lineno if isinstance(statement, ast.While) else None
+        names = (node for part in _head(statement) for node in ast.walk(part) if isinstance(node, ast.Name))
+        values = ((name.id, value) for name in names for value in self._assigned_values(name, end))
+        return {name: self._lines[value] for name, value in sorted(values, key=lambda pair: pair[1].lineno)}
+
+    def timed_waits(self, line: Line) -> list[tuple[Line, str]]:
+        """The calls of `wait` in a line's function whose timeout uses variables, each with that timeout."""
+        statement = self._statements.get(line[:2])
+        found = []
+        for node in (n for function in self._enclosing(statement)[:1] for n in ast.walk(function)) if statement else ():
+            if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "wait":
+                for timeout in [*node.args, *(keyword.value for keyword in node.keywords)][:1]:
+                    if not isinstance(timeout, ast.Constant) and not ast.unparse(timeout).isupper():
+                        found.append((self._lines[node], ast.unparse(timeout).replace("self.", "")))
+        return found
+
+    def helpers(self, line: Line) -> set[str]:
+        """The functions of the solution that a line calls."""
+        statement = self._statements.get(line[:2])
+        nodes = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
+        calls = (node.func for node in nodes if isinstance(node, ast.Call))
+        return {getattr(call, "attr", None) or getattr(call, "id", "") for call in calls} & self._functions.keys()
+
+    def constructions(self, cls: str) -> list[Line]:
+        """The lines that call a class."""
+        calls = ((node.func, line) for node, line in self._lines.items() if isinstance(node, ast.Call))
+        return [line for call, line in calls if cls == (getattr(call, "attr", None) or getattr(call, "id", ""))]
+
+    def is_wait(self, line: Line) -> bool:
+        """Whether a line calls `wait_for` with a lambda."""
+        statement = self._statements.get(line[:2])
+        return not hasattr(statement, "test") and _condition_of(statement) is not None
+
+    def is_loop(self, line: Line) -> bool:
+        return isinstance(self._statements.get(line[:2]), ast.While)
 
     def variables_read(self, line: Line) -> list[Variable]:
         """The fields that a line reads: first itself, then through its helpers and local variables."""
@@ -77,20 +118,29 @@ class Code:
                     queue += [(value, depth) for value in self._assigned_values(node)]
         return list(found)
 
+    def variables_in_function(self, line: Line) -> list[Variable]:
+        """The fields that a line's function uses itself."""
+        statement = self._statements.get(line[:2])
+        nodes = (
+            (node for function in self._enclosing(statement)[:1] for node in ast.walk(function)) if statement else ()
+        )
+        return list(dict.fromkeys(filter(None, map(self._variable, nodes))))
+
     def names_read(self, line: Line) -> list[str]:
         """The local variables that a line reads."""
         statement = self._statements.get(line[:2])
         nodes = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
         return list(dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)))
 
-    def writers(self, variable: Variable) -> list[Line]:
-        """The lines that may change a field."""
+    def writers(self, variable: Variable, *, of_self: bool = False) -> list[Line]:
+        """The lines that may change a field; with `of_self`, only those that reach it through `self`."""
         found = []
         for node, line in self._lines.items():
             is_stored = isinstance(getattr(node, "ctx", None), ast.Store | ast.Del)
             if is_stored or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
-                _, attributes = _chain(node)
-                if variable[-1] in (attributes[-1:] if is_stored else attributes[-2:-1]):
+                root, attributes = _chain(node)
+                is_named = variable[-1] in (attributes[-1:] if is_stored else attributes[-2:-1])
+                if is_named and (root == "self" or not of_self):
                     found.append(line)
         return found
 
@@ -161,11 +211,14 @@ class Code:
         functions = self._enclosing(node) if attributes else []
         return attributes if functions and [root] == [a.arg for a in functions[-1].args.args[:1]] else ()
 
-    def _assigned_values(self, name: ast.Name | ast.Attribute) -> Iterator[ast.expr]:
-        """The expressions that earlier lines of its function assign to a local variable, or to one like `reply.Ok`."""
+    def _assigned_values(self, name: ast.Name | ast.Attribute, end: int | None = None) -> Iterator[ast.expr]:
+        """The expressions that its function assigns to a local variable, or to one like `reply.Ok`.
+
+        Only lines before the name count, or else those up to the line `end`.
+        """
         for function in self._enclosing(name)[-1:] if _chain(name)[0] != "self" else ():
             for node in ast.walk(function):
-                if isinstance(node, ast.Assign | ast.For) and node.lineno < name.lineno:
+                if isinstance(node, ast.Assign | ast.For) and node.lineno <= (end or name.lineno - 1):
                     targets = node.targets if isinstance(node, ast.Assign) else [node.target]
                     parts = (part for target in targets for part in ast.walk(target) if type(part) is type(name))
                     if any(isinstance(getattr(p, "ctx", None), ast.Store) and _chain(p) == _chain(name) for p in parts):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labwatch.facts.code import Variable
-from labwatch.facts.fact import Fact
+from labwatch.facts.fact import Fact, describe_place
 from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
@@ -27,7 +27,7 @@ def state_at_exception(state: StateIndex) -> Iterator[Fact]:
     yield Fact.at(origin, owner, f"raised the exception{', with ' if local else ''}{local}")
     if fields := _describe_fields(state, raised, [*used, *by_callers]):
         yield Fact(origin.time, owner, f"had {fields}")
-    if request := _request(raised):
+    if request := _request(state, raised):
         yield Fact(origin.time, owner, f"had the request {request}")
     if owner is None:
         return
@@ -70,7 +70,7 @@ def _describe(variables: Sequence[tuple[str, Value]]) -> str:
     return ", ".join(parts)
 
 
-def _request(raised: Raise) -> str:
+def _request(state: StateIndex, raised: Raise) -> str:
     """Describe the request that the thread handles or has sent: its class ends in Args, or it has a reply beside it."""
     for variables in reversed(raised.variables):
         objects = [value for value in variables.values() if isinstance(value, Object)]
@@ -78,5 +78,8 @@ def _request(raised: Raise) -> str:
         for value in objects:
             if has_reply or value.cls.endswith(("Args", "Request")):
                 fields = (f"{name}={value_text(part, 24)}" for name, part in value.fields.items())
-                return f"{value.cls}({', '.join(fields)})"
+                lines = state.code.constructions(value.cls)
+                is_own = len(lines) == 1 and state.calls_at(raised.origin)[0] is None  # not one that it handles
+                made = f"; {value.cls} is built {describe_place(lines)}" if is_own else ""
+                return f"{value.cls}({', '.join(fields)}){made}"
     return ""

@@ -58,7 +58,7 @@ def as_lines(facts: Iterable[Fact]) -> list[str]:
     seen: list[tuple[float, Sequence[Line]]] = []
     for fact in dict.fromkeys(facts):
         key = (fact.time, fact.owner, tuple(fact.stack)) if fact.stack else fact
-        if fact.position != math.inf and (fact.position, fact.stack) in seen:
+        if fact.position != math.inf and any((fact.position, stack) in seen for stack in (fact.stack, ())):
             continue  # the same change or decision, in other words
         seen.append((fact.position, fact.stack))
         if key in chosen:

@@ -11,7 +11,7 @@ from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, Step, concerns
-from labwatch.state.recording import Alias, Change, Owner
+from labwatch.state.recording import Alias, Change, Origin, Owner
 from labwatch.state.values import ABSENT, Path, path_text
 
 Variables = Mapping[Name, Variable]
@@ -100,15 +100,36 @@ def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
             if before != after:
                 yield from state.facts([last, first])
                 yield from last_save(state, old, crash)
+                yield from _saved_in_its_place(state, variables, last, variable, crash)
                 if first.old is ABSENT:  # nothing has replaced the constructor's value
                     made = max(change.time for change in changes if change.is_initial) + MAKING_TIME
                     yield from islice(state.unchanged(owner, variable, first.time, made), 1)
                 return
 
 
-def last_save(state: StateIndex, owner: Owner, until: float) -> Iterator[Fact]:
+def _saved_in_its_place(
+    state: StateIndex, variables: Variables, last: Change, variable: Variable, crash: float
+) -> Iterator[Fact]:
+    """If a save followed a variable's last change: the last change of a copy that the saving function reads.
+
+    A copy, such as the encoded log, is a field that has only changed together with the variable.
+    """
+    origin = _origin_of_last_save(state, last.owner, crash)
+    if origin is None or origin.line is None or origin.time < last.time:
+        return
+    steps = [step for step in state.steps if step.owner == last.owner]
+    others = [read for read in state.code.variables_in_function(origin.line) if read not in variables.values()]
+    copies = [other for other in others if all(step.of(variable) for step in steps if step.of(other))]
+    changes = state.last_changes(last.owner, copies, crash)
+    yield from state.facts([change for change in changes if not change.is_initial][:1])
+
+
+def _origin_of_last_save(state: StateIndex, owner: Owner, until: float) -> Origin | None:
     saves: list[j.Saved] = state.trial.servers[owner.server].saves
     saved = next((e for e in reversed(saves) if e.incarnation == owner.incarnation and e.time <= until), None)
-    origin = state.recording.origins.get(saved.number) if saved else None
-    if origin is not None:
+    return state.recording.origins.get(saved.number) if saved else None
+
+
+def last_save(state: StateIndex, owner: Owner, until: float) -> Iterator[Fact]:
+    if origin := _origin_of_last_save(state, owner, until):
         yield state.action(origin, owner, f"saved for the last time before {until:.3f} s")

@@ -151,7 +151,7 @@ class Progress:
             if cause and is_progress and not any(step.handling is cause and step.of(log) for step in state.steps):
                 yield from islice(self._refusal(cause), 1)  # the leader went on, though the follower stored nothing
         if not moves or moves[-1][0].time < self._since:
-            yield from islice(state.unchanged(leader, next_index, self._since), 1)
+            yield from islice(state.unchanged(leader, next_index, self._since), 2)
         yield from state.facts(change for change, _ in moves[-2:-1])
         yield from self._last(leader, "log", "match", "base")
 
@@ -166,7 +166,8 @@ class Progress:
             text = f"put its last message on applyCh, with index {value_text(put.index)}"
             yield state.action(put.origin, owner, text)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
-        yield from state.stalled(owner, state.code.uses("put"), since)
+        puts = state.code.uses("put")
+        yield from list(state.stalled(owner, puts, since)) or islice(state.stopped(owner, puts), 1)
 
     def _refused_start(self, leader: Owner) -> Iterator[Fact]:
         decisions = [d for d in self._state.decisions[leader] if d.line.function == "Start" and d.time >= self._since]
@@ -183,7 +184,8 @@ class Progress:
 
     def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:
         changes = self._state.last_changes(owner, [self._variables[name] for name in names], until)
-        return self._state.facts(changes[:1] + [change for change in changes[1:] if not is_constant(change)])
+        yield from (self._state.last_fact(change, until) for change in changes[:1])
+        yield from self._state.facts(change for change in changes[1:] if not is_constant(change))
 
     def _stuck(self, owner: Owner, name: Name, *others: Name) -> Iterator[Fact]:
         """A variable's last change, the condition that keeps it from changing, and the last changes of others."""

@@ -8,6 +8,7 @@ from itertools import chain
 from labwatch.facts.applying import different_commands, rejected_message, wrong_order
 from labwatch.facts.broken_rules import changes_behind_rule
 from labwatch.facts.exceptions import state_at_exception
+from labwatch.facts.excess import expired_wait, frequent_rpcs
 from labwatch.facts.fact import Fact, as_lines
 from labwatch.facts.lost_state import Variables, lost_in_restart, removed_entries, shared_objects
 from labwatch.facts.paper_variables import find_variables
@@ -16,7 +17,8 @@ from labwatch.facts.state_index import StateIndex
 from labwatch.state.recording import Recording
 from labwatch.views.trial_index import TrialIndex
 
-WITHOUT_STATE = ("RPCs for election", "RPCs for entries", "RPCs while idle", "too slow", "snapshot too large")
+RPC_COUNTS = ("RPCs for election", "RPCs for entries", "RPCs while idle", "RPC bytes")
+WITHOUT_STATE = ("too slow", "snapshot too large")
 """Kinds of failures that no change of a field explains."""
 
 
@@ -38,7 +40,10 @@ def _facts_of_failure(state: StateIndex, variables: Variables) -> Iterator[Fact]
     evidence = state.trial.evidence
     if evidence.failure in WITHOUT_STATE or evidence.call or evidence.self_deadlocks:
         return
-    if evidence.failure == "log too large":
+    yield from expired_wait(state)
+    if evidence.failure in RPC_COUNTS:
+        yield from frequent_rpcs(state)
+    elif evidence.failure == "log too large":
         yield from log_not_trimmed(state, variables)
     elif evidence.service is not None:
         from labwatch.facts.service import facts_of_service  # here, because lab 2 must work without the package kvraft

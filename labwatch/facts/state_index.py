@@ -20,6 +20,7 @@ from labwatch.views.trial_index import Call, TrialIndex
 
 MAX_STEP = 0.005  # s between two changes of a Step
 MAX_VALUES = 3  # fields that are shown with a decision
+MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
 SHOWN_FIELDS = ("Term", "PrevLogIndex", "PrevLogTerm", "LastLogIndex", "LastLogTerm", "LastIncludedIndex")
 
@@ -94,17 +95,17 @@ class StateIndex:
         for change in self.recording.changes:
             if change.owner.part != "raft" or change.is_initial:
                 continue
-            step, calls = last.get(change.owner), self._calls_of(change)
+            step, calls = last.get(change.owner), self.calls_at(change.origin)
             if step is None or (step.handling, step.answered) != calls or not _is_right_after(step.changes[-1], change):
                 steps.append(step := Step(change.owner, *calls))
                 last[change.owner] = step
             step.changes.append(change)
         return steps
 
-    def _calls_of(self, change: Change) -> tuple[Call | None, Call | None]:
+    def calls_at(self, origin: Origin) -> tuple[Call | None, Call | None]:
         """Return a Step's `handling` and `answered`."""
-        events = self._rpc_events[change.origin.ident]
-        before = bisect_right(events, change.origin.event, key=lambda event: event.number)
+        events = self._rpc_events[origin.ident]
+        before = bisect_right(events, origin.event, key=lambda event: event.number)
         event = events[before - 1] if before else None
         call = self.trial.calls.get(event.call) if event else None
         return call if isinstance(event, j.Began) else None, call if isinstance(event, j.Delivered) else None
@@ -162,16 +163,37 @@ class StateIndex:
         for change in changes:
             yield Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
 
+    def last_fact(self, change: Change, until: float) -> Fact:
+        """Describe the last change of a field up to a time.
+
+        A field that still has its first value leaves no change to show, so the fact lists the lines that could change
+        it. Either none of them has run with a new value, or the line that should change the field is missing.
+        """
+        (fact,), made = self.facts([change]), change.origin.line
+        variable, until = variable_of(change), min(until, self.end, self.recording.until or math.inf)
+        if not is_constant(change) or made is None or is_opaque(change.new):
+            return fact
+        if self.last_changes(change.owner, [variable], until) != [change]:  # another part of an object has changed
+            return fact
+        lines = self.code.writers(variable, of_self=True)
+        later = dict.fromkeys(
+            f"{w.function} ({w})" for w in lines if w.file == made.file and w.function != made.function
+        )
+        if not 0 < len(later) <= MAX_WRITERS:
+            return fact
+        text = f"{fact.text}, and still at {until:.3f} s; the field is written in {', '.join(later)}"
+        return Fact(fact.time, fact.owner, text, (), fact.position)
+
     def action(self, origin: Origin, owner: Owner, text: str) -> Fact:
         """Describe a call into the lab. A thread whose target is the lab's method gets the line that started it."""
-        if not origin.stack and (start := self.describe_start(origin)):
-            text += f"; {start}"
+        if not origin.stack and (start := self.start_of(origin)):
+            text += f"; the thread was started {describe_place(start.stack)}"
         return Fact.at(origin, owner, text)
 
-    def describe_start(self, origin: Origin) -> str:
-        """Say where the solution started the thread of an origin; "" if it did not."""
+    def start_of(self, origin: Origin) -> Origin | None:
+        """Where the solution started the thread of an origin; None if the lab did."""
         start = self.recording.starts.get(origin.ident)
-        return f"the thread was started {describe_place(start.stack)}" if start and start.stack else ""
+        return start if start and start.stack else None
 
     def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
         """Describe a decision with the fields that its condition reads."""
@@ -198,25 +220,40 @@ class StateIndex:
 
     def decision_before(self, owner: Owner, origin: Origin, position: int) -> Decision | None:
         """The last decision that let a thread get to its line, or to one of the callers."""
+        return next(iter(self.guards_passed(owner, origin, position)), None)
+
+    def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
+        """The decisions that have just let a thread get to its line, or to one of the callers; the last one first."""
         guards = {at[:2] for line in origin.stack for at, _ in self.code.guards(line)}
         decisions = self.decisions[owner]
         first = bisect_right(decisions, origin.time - MAX_STEP, key=lambda decision: decision.time)
         last = bisect_right(decisions, position, key=lambda decision: decision.changes)
         own = (d for d in reversed(decisions[first:last]) if d.ident == origin.ident and d.time <= origin.time)
-        return next((decision for decision in own if decision.line[:2] in guards), None)
+        return [decision for decision in own if decision.line[:2] in guards]
+
+    def decision_in_helper(self, owner: Owner, line: Line, time: float) -> Decision | None:
+        """The last decision in the functions that a line has called at a time, if its condition reads fields."""
+        helpers, decisions = self.code.helpers(line), self.decisions[owner]
+        first, last = (bisect_right(decisions, t, key=lambda decision: decision.time) for t in (time - MAX_STEP, time))
+        found = next((d for d in reversed(decisions[first:last]) if d.line.function in helpers), None)
+        return found if found and self.code.variables_read(found.line) else None
 
     def decision_to_refuse(self, call: Call) -> Decision | None:
         """The decision that kept a handler from the lines that accept a request, or else its last one."""
         decisions = self.decisions_in_handler(call)
-        keys = self.trial.vocabulary.reply_of(call.sent.request).keys if call.yes is False else {}
-        accepting = self.code.writers((str(keys.get("success") or keys.get("votegranted")),))
+        accepting = self.accepting_lines(call) if call.yes is False else []
         blocking = self._obstacle(accepting, {decision.line[:2]: [decision] for decision in decisions}, 0)
         leaving = [decision for decision in decisions if decision.outcome and self.code.leaves(decision.line)]
         return next(reversed(leaving or blocking or decisions), None)
 
-    def with_reason(self, change: Change) -> Iterator[Fact]:
-        """A change, the decision behind it, and the newest change that went into this decision."""
-        yield from self.facts([change])
+    def accepting_lines(self, call: Call) -> list[Line]:
+        """The lines that set Success or VoteGranted in the reply to a request."""
+        keys = self.trial.vocabulary.reply_of(call.sent.request).keys
+        return self.code.writers((str(keys.get("success") or keys.get("votegranted")),))
+
+    def with_reason(self, change: Change, until: float = math.inf) -> Iterator[Fact]:
+        """A field's last change up to a time, the decision behind it, and the newest change that went into that."""
+        yield self.last_fact(change, until)
         if decision := self.decision_behind(change):
             handled = next((step.handling for step in self.steps if change in step.changes), None)
             yield from islice(self.with_inputs(decision, f"got {describe_request(handled)}; " if handled else ""), 2)
@@ -240,6 +277,18 @@ class StateIndex:
             each_time = f" each time since {first.time:.3f} s" if first.time < last.time - 0.001 else ""
             yield from self.with_inputs(last, after=each_time)
 
+    def stopped(self, owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
+        """The condition whose last outcome keeps an owner from some lines, however long ago a thread has tested it."""
+        last = {decision.line[:2]: [decision] for decision in self.decisions[owner] if decision.time <= self.end}
+        before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
+        helpers = {helper for line in before for helper in self.code.helpers(line)}
+        in_helpers = sorted((d for (d,) in last.values() if d.line.function in helpers), key=lambda d: d.time)
+        waiting = [
+            decision for decision in in_helpers[-1:] if self.code.is_wait(decision.line) and not decision.outcome
+        ]
+        for decision in self._obstacle(lines, last, MAX_CALLERS) or waiting:
+            yield from self.with_inputs(decision, after=" when it was last tested")
+
     def _obstacle(self, lines: Iterable[Line], recent: Decisions, depth: int) -> list[Decision]:
         """The decisions of the last condition that never let a thread get to one of the lines, or to its function."""
         found, unreached = [], set()
@@ -261,6 +310,7 @@ class StateIndex:
         if line is not None and since <= time <= until:
             values = self.describe_values(owner, [variable], self.position_at(time))
             yield Fact(time, owner, f"kept {values[0] if values else '.'.join(variable)} as it was", (line,))
+            yield from map(self.decided, filter(None, [self.decision_in_helper(owner, line, time)]))
         else:
             yield from self.stalled(owner, writers, since, until)
 

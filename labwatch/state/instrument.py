@@ -88,11 +88,8 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_If(self, node: ast.If | ast.While) -> ast.AST:
         self.generic_visit(node)
-        if (
-            self._in_function
-            and self._self
-            and not (isinstance(node, ast.While) and isinstance(node.test, ast.Constant))
-        ):
+        is_endless = isinstance(node, ast.While) and isinstance(node.test, ast.Constant) and node.test.value
+        if self._in_function and self._self and not is_endless:
             for block, outcome in ((node.body, True), (node.orelse, False)):
                 block.insert(0, _at(ast.Expr(_hook("decided", _load(self._self), ast.Constant(outcome))), node))
         return node

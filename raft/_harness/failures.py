@@ -16,6 +16,7 @@ FailureKind = Literal[
     "RPCs for election",  # too many or too few
     "RPCs for entries",  # too many
     "RPCs while idle",  # too many
+    "RPC bytes",  # too many
     "log too large",
     "snapshot too large",
 ]

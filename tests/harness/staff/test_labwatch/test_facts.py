@@ -133,6 +133,70 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestBasicAgree2B",
         r"`killed\(\) or done > safe` was false, with .* \(@\)",
     ),
+    "a thread that never stops sending": (
+        "more = progress and self.nextIndex[peer] <= self.lastIndex()",
+        f"more = progress and time.sleep(0.005) is None{MARK}",
+        "TestCount2B",
+        r"(?s)`more` was true; more is at @.*had sent \d+ AppendEntries from here since .* in send ",
+    ),
+    "too many threads that send": (
+        "            self.advanceCommitIndex()  # at once in a cluster of one server\n",
+        f"            for _ in range(3):\n                self.broadcast(){MARK}\n",
+        "TestCount2B",
+        r"had started \d+ threads for AppendEntries  in go .* from broadcast ",
+    ),
+    "entries that are sent twice": (
+        "                if not self.sender[peer]:",
+        f"                self.go('again', self.replicate, peer){MARK}\n                if not self.sender[peer]:",
+        "TestRPCBytes2B",
+        r"had started \d+ threads for AppendEntries with entries  in go .* from Start \(@\)",
+    ),
+    "a wait in a helper": (
+        "    def applier(self) -> None:\n",
+        "    def ready(self):\n        with self.mu:\n"
+        f"            self.applying.wait_for(lambda: self.killed() or self.snapshotToApply){MARK}\n"
+        "            return self.snapshotToApply\n\n"
+        "    def applier(self):\n        while message := self.ready():\n            self.applyCh.put(message)\n\n"
+        "    def unused(self) -> None:\n",
+        "TestBasicAgree2B",
+        r"`killed\(\) or snapshotToApply` was false when it was last tested, .* in ready \(@\)",
+    ),
+    "a wait that returns at once": (
+        "due = self.heartbeatDue if self.role == LEADER else self.electionDue",
+        f"due = self.electionDue{MARK}",
+        "TestFailNoAgree2B",
+        r"has a wait with the timeout `max\(0.0, due - time.monotonic\(\)\)`; due is at @",
+    ),
+    "a missing assignment": (
+        "        self.role = CANDIDATE\n",
+        "",
+        "TestInitialElection2A",
+        r"mode = 'follower' at the start, and still at .*; the field is written in becomeLeaderIfElected .*, stepDown",
+    ),
+    "a missing notification": (
+        "            self.commitIndex = majority\n            self.applying.notify()\n",
+        "            self.commitIndex = majority\n",
+        "TestBasicAgree2B",
+        r"`not \(killed\(\) or .*` was true when it was last tested, with .*safe = 0.* in applier ",
+    ),
+    "a stale copy of the log": (
+        "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",
+        "[LogEntry(term)]\n",
+        "TestSnapshotInit2D",
+        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*saved for the last time",
+    ),
+    "a weak check of the previous entry": (
+        "elif self.term(prev) != args.PrevLogTerm:",
+        f"elif args.PrevLogTerm < 0:{MARK}",
+        "TestRejoin2B",
+        r"accepted AppendEntries.*`args.PrevLogTerm < 0` was false  in AppendEntries \(@\)",
+    ),
+    "a wrong request": (
+        "self.entriesFrom(prev + 1), self.commitIndex",
+        "self.entriesFrom(prev), self.commitIndex",
+        "TestBasicAgree2B",
+        r"had the request AppendEntriesArgs.*; AppendEntriesArgs is built in entriesSender ",
+    ),
     "a field that does not exist yet": (
         "            self.role = LEADER\n",
         "            self.wins += 1\n            self.role = LEADER\n",
@@ -149,7 +213,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 }
 
 
-SLOW = ("removed entries", "a cleared vote", "a refused vote")
+SLOW = ("removed entries", "a cleared vote", "a refused vote", "a wait that returns at once")
 
 
 @pytest.mark.parametrize(
