@@ -90,6 +90,11 @@ class Code:
         calls = ((node.func, line) for node, line in self._lines.items() if isinstance(node, ast.Call))
         return [line for call, line in calls if cls == (getattr(call, "attr", None) or getattr(call, "id", ""))]
 
+    def outside_lambda(self, line: Line) -> Line:
+        """A line of a lambda, with the name of the function around it."""
+        statement = self._statements.get(line[:2]) if line.function == "<lambda>" else None
+        return line._replace(function=self._lines[statement].function) if statement else line
+
     def is_wait(self, line: Line) -> bool:
         """Whether a line calls `wait_for` with a lambda."""
         statement = self._statements.get(line[:2])

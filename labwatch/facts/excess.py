@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import islice
+from itertools import islice, zip_longest
 
 from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex
@@ -30,9 +30,9 @@ def frequent_rpcs(state: StateIndex) -> Iterator[Fact]:
             key = state.raft_of(call.sent), call.sent.request.method, origin.stack, start and start.stack
             groups[key].append((call, origin))
     largest = sorted(groups.values(), key=len, reverse=True)[:MAX_GROUPS]
-    for group in largest:
-        if len(group) > max(1, len(largest[0]) // 3):
-            yield from _describe_group(state, group)
+    described = [_describe_group(state, group) for group in largest if len(group) > max(1, len(largest[0]) // 3)]
+    for facts in zip_longest(*described):  # in turns, so that each group gets some of the six lines
+        yield from filter(None, facts)
 
 
 def _describe_group(state: StateIndex, group: list[tuple[Call, Origin]]) -> Iterator[Fact]:

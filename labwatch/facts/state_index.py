@@ -205,7 +205,9 @@ class StateIndex:
         )
         text += f", with {', '.join(values)}" if values else ""
         text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
-        return Fact(decision.time, decision.owner, text, (decision.line,), decision.changes - 0.5)
+        return Fact(
+            decision.time, decision.owner, text, (self.code.outside_lambda(decision.line),), decision.changes - 0.5
+        )
 
     def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
         """A decision, and then the last changes of the fields that its condition reads, the newest first."""
@@ -282,7 +284,8 @@ class StateIndex:
         last = {decision.line[:2]: [decision] for decision in self.decisions[owner] if decision.time <= self.end}
         before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
         helpers = {helper for line in before for helper in self.code.helpers(line)}
-        in_helpers = sorted((d for (d,) in last.values() if d.line.function in helpers), key=lambda d: d.time)
+        by_time = sorted((decision for (decision,) in last.values()), key=lambda decision: decision.time)
+        in_helpers = [d for d in by_time if self.code.outside_lambda(d.line).function in helpers]
         waiting = [
             decision for decision in in_helpers[-1:] if self.code.is_wait(decision.line) and not decision.outcome
         ]
