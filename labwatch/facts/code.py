@@ -69,9 +69,8 @@ class Code:
 
     def timed_waits(self, line: Line) -> list[tuple[Line, str]]:
         """The calls of `wait` in a line's function whose timeout uses variables, each with that timeout."""
-        statement = self._statements.get(line[:2])
         found = []
-        for node in (n for function in self._enclosing(statement)[:1] for n in ast.walk(function)) if statement else ():
+        for node in self._nodes_of_function(line):
             if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "wait":
                 for timeout in [*node.args, *(keyword.value for keyword in node.keywords)][:1]:
                     if not isinstance(timeout, ast.Constant) and not ast.unparse(timeout).isupper():
@@ -125,11 +124,7 @@ class Code:
 
     def variables_in_function(self, line: Line) -> list[Variable]:
         """The fields that a line's function uses itself."""
-        statement = self._statements.get(line[:2])
-        nodes = (
-            (node for function in self._enclosing(statement)[:1] for node in ast.walk(function)) if statement else ()
-        )
-        return list(dict.fromkeys(filter(None, map(self._variable, nodes))))
+        return list(dict.fromkeys(filter(None, map(self._variable, self._nodes_of_function(line)))))
 
     def names_read(self, line: Line) -> list[str]:
         """The local variables that a line reads."""
@@ -199,6 +194,12 @@ class Code:
         inner = statement.body if isinstance(statement, ast.With) else []
         for part in statement.orelse if isinstance(statement, ast.If) else inner:
             yield from self._exits(part)
+
+    def _nodes_of_function(self, line: Line) -> Iterator[ast.AST]:
+        """The nodes of the innermost function around a line."""
+        statement = self._statements.get(line[:2])
+        for function in self._enclosing(statement)[:1] if statement else ():
+            yield from ast.walk(function)
 
     def _enclosing(self, node: ast.AST) -> list[ast.FunctionDef]:
         """The functions around a node, innermost first."""

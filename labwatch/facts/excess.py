@@ -66,10 +66,12 @@ def _early_wake_ups(state: StateIndex, owner: Owner, start: Origin) -> list[Deci
 
 
 def expired_wait(state: StateIndex) -> Iterator[Fact]:
-    """For a busy loop that has a timed wait: the wait's timeout, and the branch that the last round took."""
+    """For a busy loop that has a timed wait: the wait's timeout, and the branch that most rounds took."""
+    if not state.trial.evidence.has_busy_loop:
+        return
     decisions = [decision for decision in state.recording.decisions if decision.time <= state.end]
     rounds = Counter((decision.owner, decision.ident, decision.line) for decision in decisions)
-    for (owner, thread, line), _ in rounds.most_common(1) if state.trial.evidence.has_busy_loop else ():
+    for (owner, thread, line), _ in rounds.most_common(1):
         own = [d for d in decisions if d.ident == thread and d.line.function == line.function]
         for wait, timeout in state.code.timed_waits(line)[:1]:
             sources = "".join(f"; {name} is at {at}" for name, at in state.code.local_sources(wait).items())

@@ -191,6 +191,16 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestRejoin2B",
         r"accepted AppendEntries.*`args.PrevLogTerm < 0` was false  in AppendEntries \(@\)",
     ),
+    "an index that decreases": (
+        "                self.commitIndex = min(args.LeaderCommit, lastNew)\n",
+        "                self.commitIndex = min(args.LeaderCommit, lastNew)\n                self.applying.notify()\n"
+        f"            elif self.lastApplied > self.lastIncludedIndex > 0:{MARK}\n"
+        "                self.commitIndex = index = self.lastIncludedIndex\n"
+        "                data = self.persister.ReadSnapshot()\n"
+        "                self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)\n",
+        "TestSnapshotBasic2D",
+        r"`done > lastIncludedIndex > 0` was true, .* in AppendEntries \(@\)\n.*safe: \d+ -> \d+",
+    ),
     "a wrong request": (
         "self.entriesFrom(prev + 1), self.commitIndex",
         "self.entriesFrom(prev), self.commitIndex",
