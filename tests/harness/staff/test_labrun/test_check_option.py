@@ -74,7 +74,7 @@ def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) 
 
 
 def ended(job: Job, *arguments: str) -> Process:
-    process = Process(job, ["-p", "no:cacheprovider", *arguments], can_wait=True)
+    process = Process(job, ["-p", "no:cacheprovider", *arguments], can_wait=False)
     while not process.has_ended():
         time.sleep(0.01)
     return process

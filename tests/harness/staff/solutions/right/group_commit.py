@@ -33,9 +33,11 @@ class Raft(_plain.Raft):
         self.saved = len(self.log) - 1
 
     def saver(self):
-        while not self.dead:
+        while True:
             time.sleep(SAVE_EVERY)
             with self.mu:
+                if self.dead:
+                    return
                 if self.saved < len(self.log) - 1:
                     self.persist()
 
