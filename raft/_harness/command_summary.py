@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import functools
 import itertools
 from collections.abc import Iterator
 from types import MemberDescriptorType
@@ -81,24 +80,18 @@ def _parts(command: Any) -> dict[str, Any]:
         return {name: value for name, value in command.copy().items() if type(name) is str}
     if type(command) in (list, tuple):
         return {str(position): value for position, value in enumerate(command[:MAX_FIELDS])}
-    cls: Any = type(command)
-    if cls in _PLAIN or not (slots := _slots_of_fields(cls)):
+    if not dataclasses.is_dataclass(type(command)):
         return {}
-    # `getattr` could run a property or `__getattr__`.
-    held = object.__getattribute__(command, "__dict__") if cls.__dictoffset__ else {}
-    return {name: _in_slot(command, slot) if slot else held.get(name) for name, slot in slots.items()}
+    names = (field.name for field in dataclasses.fields(type(command)) if not field.name.startswith("_"))
+    return {name: _stored(command, name) for name in names}
 
 
-@functools.lru_cache(maxsize=16)  # bounded, because each trial loads new classes
-def _slots_of_fields(cls: type) -> dict[str, MemberDescriptorType | None]:
-    """Return the name of each field that labgob sends, with its slot if it has one. Other classes have no fields."""
-    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
-    found = {field.name: getattr(cls, field.name, None) for field in fields if not field.name.startswith("_")}
-    return {name: slot if type(slot) is MemberDescriptorType else None for name, slot in found.items()}
-
-
-def _in_slot(command: Any, slot: MemberDescriptorType) -> Any:
+def _stored(command: Any, name: str) -> Any:
+    """Return the value in a command's slot or `__dict__`, or None. `getattr` could run a property or `__getattr__`."""
+    slot = getattr(type(command), name, None)
     try:
-        return slot.__get__(command)
+        if type(slot) is MemberDescriptorType:
+            return slot.__get__(command)
+        return object.__getattribute__(command, "__dict__").get(name)
     except AttributeError:
         return None
