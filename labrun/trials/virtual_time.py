@@ -193,6 +193,8 @@ class VirtualTrial(WorldTrial):
         try:
             with replaced(sys, "path", [str(HOME), *sys.path]), context, importable(self.solution), world:
                 observe_encoding(world)
+                # A cache of the process, such as that of `typing`, may keep a world. It must not keep the world's logs.
+                context.callback(world.import_module("labgob.packing").block_cache.clear)
                 try:
                     world.run(self._load_test(world, test), make_config)
                     check_unchanged(harness)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
-import functools
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from weakref import WeakKeyDictionary
 
 from labrpc import Request
 from labwatch.message_fields.fields import Fields, Key, Meaning
@@ -69,12 +69,18 @@ class Vocabulary:
         return self.recognised.get(method) or Recognised(self.kind_of(method))
 
 
+# By class and method. A cache that kept a solution's class would keep its whole world.
+_likely_kinds: WeakKeyDictionary[type, dict[str, str]] = WeakKeyDictionary()
+
+
 def likely_kind(request: Request) -> str:
     """Guess the kind of a request from its method and its class, for callers to which a wrong guess does no harm."""
-    return _likely_kind(request.method, request.args_type)
+    kinds = _likely_kinds.setdefault(request.args_type, {})
+    if request.method not in kinds:
+        kinds[request.method] = _likely_kind(request.method, request.args_type)
+    return kinds[request.method]
 
 
-@functools.lru_cache(maxsize=16)
 def _likely_kind(method: str, cls: type) -> str:
     if kind_of(method) != "other" or is_prevote(method):
         return kind_of(method)

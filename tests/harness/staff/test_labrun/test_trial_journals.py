@@ -112,6 +112,17 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
     assert [journal() for journal in made] == [None]
 
 
+def test_world_that_outlives_its_trial_keeps_no_encoded_entries(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    kept: list[Any] = []
+    monkeypatch.setattr("typing.kept", kept, raising=False)  # all worlds share this module
+    raft = tmp_path / "kept.py"
+    raft.write_text(f"{RAFT.read_text()}\nimport typing\ntyping.kept.append(labgob.packing.block_cache)\n")
+    virtual(raft, "TestBackup2B").execute(LabTest())
+    assert [cache._blocks for cache in kept] == [{}]
+
+
 def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Journal] = []
     monkeypatch.setattr("labrun.trials.world_trial.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
