@@ -123,7 +123,7 @@ class Platform:
         return Gradebook((), (), "")
 
     def advice_on_zeros(self, students: Sequence[str]) -> list[str]:
-        """What to do for the students who have 0 points."""
+        """Return advice for the staff about the students who have 0 points."""
         return []
 
 

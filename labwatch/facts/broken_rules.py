@@ -83,7 +83,7 @@ def _subjects(broken: Broken, variables: Variables) -> list[Variable]:
 
 
 class _Action:
-    """What a server did in an event. The arrival of a reply stands for the handler that has made the reply."""
+    """A server's action in one event. For a reply that arrives, this is the action of the handler that made it."""
 
     def __init__(self, state: StateIndex, number: int) -> None:
         self._state = state

@@ -1,4 +1,4 @@
-"""What a solution's source says about a recorded line: the fields that it uses, and the conditions before it."""
+"""Find in a solution's source the fields that a recorded line uses, and the conditions before the line."""
 
 from __future__ import annotations
 

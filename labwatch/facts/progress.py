@@ -79,7 +79,7 @@ class Progress:
             yield from self._new_election(votes)
 
     def _winner_does_not_lead(self, requests: list[Call]) -> Iterator[Fact]:
-        """What a candidate did with the votes of a majority."""
+        """Show how a candidate handled the votes of a majority."""
         state, role = self._state, self._variables["role"]
         winner, since = state.raft_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
         until = since + SETTLING_TIME

@@ -148,7 +148,7 @@ def _numbers_in(call: ClerkCall) -> set[int]:
 
 
 def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
-    """What a service did with an entry: the decision whether to execute it, and its changes.
+    """Show how a service handled an entry: its decision whether to execute the entry, and the fields that it changed.
 
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
     """

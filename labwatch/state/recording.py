@@ -1,4 +1,4 @@
-"""What a Recorder has seen in one trial: changes of fields, decisions, messages on applyCh, and origins of events."""
+"""The recording of one trial: changes of fields, decisions, messages on applyCh, and origins of events."""
 
 from __future__ import annotations
 
