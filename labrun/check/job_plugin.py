@@ -9,10 +9,10 @@ import msgspec
 import pytest
 
 from labrun.check.results import Outcome
-from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.items import RUNNER
+from labrun.items.substitute_record import substitute_record
 from labrun.record import NodeId, Record
 from labrun.sanitize import shown
 
@@ -75,7 +75,7 @@ class _Reporter:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Any:
         """Write the outcome after all other plugins, when pytest has passed on the trial's warnings."""
         self._warnings, self._outcome = [], None
-        self._write(Line(crash=_failure(item, "exit")))
+        self._write(Line(crash=substitute_record(item.config, item.nodeid, _node_of(item))))
         result = yield
         outcome = self._outcome and Outcome(**vars(self._outcome) | {"warnings": tuple(self._warnings)})
         self._write(Line(outcome=outcome))
@@ -92,21 +92,5 @@ class _Reporter:
             hunt = getattr(item.stash[RUNNER], "hunt", None)
             self._outcome = Outcome(report.lab, getattr(report, "lab_message", ""), (), hunt.scenarios if hunt else 0)
         elif report.failed and self._outcome is None:  # a fixture has failed
-            message = shown(report.longreprtext.strip().rpartition("\n")[2])
-            self._outcome = Outcome(_failure(item, "harness").changed(message=message))
+            self._outcome = Outcome(substitute_record(item.config, item.nodeid, _node_of(item), report.longreprtext))
         return report
-
-
-def _failure(item: pytest.Item, cause: Any) -> Record:
-    """Return a record without a message for a trial that cannot make its own."""
-    s, node = get_settings(item.config), _node_of(item)
-    return Record(
-        nodeid=item.nodeid,
-        test=node.test,
-        trial=node.trial,
-        seed=s.seeds.of(node.trial),
-        mode=s.mode,
-        outcome="failed",
-        cause=cause,
-        repeat=repeat_command(item.config, s, node, item.path),
-    )

@@ -80,7 +80,7 @@ class Process:
         """Return a failure if the process has ended in the middle of a trial."""
         if self._running is None:
             return None
-        message = f"the process ended while the test ran (exit status {self._process.returncode})"
+        message = f"{self._running.message} (exit status {self._process.returncode})"
         return Outcome(self._running.changed(message=message), f"{message}\n{self._last_lines()}")
 
     def error(self) -> str:

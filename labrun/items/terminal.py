@@ -18,13 +18,14 @@ from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
-from labrun.command_line.repeat_command import note_about_check, repeat_command
+from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items import interrupted_trials
 from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
+from labrun.items.substitute_record import substitute_record
 from labrun.items.trial_tally import TrialTally, list_seeds
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.record import Kind, NodeId, Record, without_numbers
@@ -195,21 +196,8 @@ class Terminal:
         s = existing_settings(self.config)
         if report.outcome != "failed" or report.when in ("call", "teardown") or not node or not s:
             return None
-        if report.when == "setup":
-            cause, message = "harness", report.longreprtext.strip().rpartition("\n")[2]
-        else:
-            cause, message = "exit", "the process ended while the test ran"
-        record = report.lab = Record(  # type: ignore[attr-defined]
-            nodeid=report.nodeid,
-            test=node.test,
-            trial=node.trial,
-            seed=s.seeds.of(node.trial),
-            mode=s.mode,
-            outcome="failed",
-            cause=cause,  # type: ignore[arg-type]
-            message=message,
-            repeat=repeat_command(self.config, s, node, self.config.rootpath / report.nodeid.partition("::")[0]),
-        )
+        failed_setup = report.longreprtext if report.when == "setup" else None
+        record = report.lab = substitute_record(self.config, report.nodeid, node, failed_setup)  # type: ignore[attr-defined]
         report.sections = [*report.sections, (REPEAT_WITH, record.repeat)]
         return record
 
