@@ -16,7 +16,7 @@ from labrun.parts import ALL_PARTS, file_of_part
 
 @functools.cache
 def lab_version() -> str:
-    """The release, and a digest of the harness and the lab's tests: "1.1.0+0123456789ab".
+    """The release, and a digest of the harness and the lab's tests: "1.2.0+0123456789ab".
 
     Solutions, skeletons and line ends do not count, so a handout has the version of the lab that made it.
     """
