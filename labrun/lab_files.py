@@ -45,7 +45,7 @@ def _modules_in(package: str) -> list[str]:
 
 
 HARNESS = (
-    *("labgob", *_modules_in("labgob"), "labrpc", *_modules_in("labrpc")),
+    *("labgob", *_modules_in("labgob"), "labrpc", *_modules_in("labrpc"), *_modules_in("labrpc.harness")),
     *("raft.api", "raft.config", "raft.persister", *_modules_in("raft._harness")),
 )
 """The modules that a solution must not change."""

@@ -75,10 +75,10 @@ import msgspec
 
 import labgob
 from labrpc import Loss, Request
+from labrpc.harness.command_summary import Unread as Unread
+from labrpc.harness.command_summary import summarize
+from labrpc.harness.observer import CheckStep
 from labwatch.message_fields import shown_length, unsent
-from raft._harness.command_summary import Unread as Unread
-from raft._harness.command_summary import summarize
-from raft._harness.observer import CheckStep
 from raft.api import ApplyMsg
 
 SCHEMA = 1

@@ -37,15 +37,15 @@ import types
 from collections.abc import Collection
 from typing import Any, Self
 
-from raft._harness.check_events import Check
+from labrpc.harness.check_events import Check
+from labrpc.harness.differences import describe_command, describe_commands, short_repr
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.leaks import LeakWarning
+from labrpc.harness.observer import Observer
+from labrpc.harness.trial import BaseTrial, Figures
 from raft._harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, Cluster
-from raft._harness.differences import describe_command, describe_commands, short_repr
-from raft._harness.failures import LabFailure
-from raft._harness.leaks import LeakWarning
 from raft._harness.observed_raft import check_methods
-from raft._harness.observer import Observer
 from raft._harness.services import equal
-from raft._harness.trial import BaseTrial, Figures
 from raft.api import ApplyMsg, Raft
 
 __all__ = [

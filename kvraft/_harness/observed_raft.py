@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from labrpc import ClientEnd
-from raft._harness.command_summary import as_apply_msg
-from raft._harness.without_kill import RaftWithoutKill, has_kill
+from labrpc.harness.without_kill import RaftWithoutKill, has_kill
+from raft._harness.observed_raft import as_apply_msg
 from raft.api import ApplyCh, ApplyMsg, MakeRaft
 from raft.persister import Persister
 
@@ -19,7 +19,7 @@ __tracebackhide__ = True
 
 
 class Observer(Protocol):
-    """The methods of raft._harness.observer.Observer that a server's Raft calls."""
+    """The methods of labrpc.harness.observer.Observer that a server's Raft calls."""
 
     def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None: ...
 

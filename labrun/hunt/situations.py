@@ -10,10 +10,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
+from labrpc.harness.delays import MAX_SERVICE_HOLD
 from labrun.hunt.cluster_view import Call, ClusterView, agreed_length
 from labwatch import journal as j
 from labwatch.message_fields import Vocabulary
-from raft._harness.delays import MAX_SERVICE_HOLD
 from raft.config import SnapShotInterval
 
 

@@ -19,6 +19,7 @@ from typing import Any
 
 import pytest
 
+from labrpc.harness.threads import Place
 from labrun.command_line.collection import is_lab_3_wanted
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
@@ -39,7 +40,6 @@ from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
 from labrun.trials_table import counted
 from labsim import Unsupported
-from raft._harness.threads import Place
 
 __tracebackhide__ = True
 

@@ -8,6 +8,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labrpc.harness.failures import kind_of
+from labrpc.harness.threads import describe_exception, is_of_program
 from labrun import released_names
 from labrun.record import cause_of
 from labrun.sanitize import shown
@@ -15,8 +17,6 @@ from labrun.solution.service import files_of_service
 from labrun.watchers.locked_calls import line_of
 from labwatch import Broken, Journal
 from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
-from raft._harness.failures import kind_of
-from raft._harness.threads import describe_exception, is_of_program
 
 if TYPE_CHECKING:
     from labrun.solution.locate import Solution

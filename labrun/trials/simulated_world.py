@@ -11,6 +11,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from labrpc.harness.threads import Stacks
 from labrun import HARNESS
 from labrun.moved_modules import MOVED_MODULES
 from labrun.solution.load import check_offers, find_clerk, load_error
@@ -19,7 +20,6 @@ from labsim import SimulationError, World
 from labsim.race.attributes import attribute
 from labsim.scheduler.core import Schedule, WakeUpLatency
 from labsim.scheduler.thread_dump import ThreadState
-from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 

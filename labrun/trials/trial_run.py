@@ -50,7 +50,7 @@ class Findings:
     """The findings of a trial's watchers, whether or not the test has passed."""
 
     races: Sequence[Race] = ()
-    self_deadlocks: Sequence[Any] = ()  # of raft._harness.threads or labsim.errors
+    self_deadlocks: Sequence[Any] = ()  # of labrpc.harness.threads or labsim.errors
     locked_call: CallSite | None = None  # only found while the journal is kept
     busy_loop: BusyLoop | None = None
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills

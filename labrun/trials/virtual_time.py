@@ -22,6 +22,8 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
+from labrpc.harness.threads import ThreadFacts
 from labrun import HOME, LAB
 from labrun.lab_files import REFERENCE_SERVICE_FILES
 from labrun.record import cause_of
@@ -52,8 +54,6 @@ from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
 from labwatch import Journal
-from raft._harness.thread_report import describe_hang, describe_thread, list_threads
-from raft._harness.threads import ThreadFacts
 from raft.config import TIME_LIMIT, Config, LabFailure
 
 if TYPE_CHECKING:

@@ -24,8 +24,8 @@ from pathlib import Path
 from types import FrameType
 from typing import NamedTuple, Self
 
+from labrpc.harness.frames import copy_frames
 from labsim.scheduler.spin_watchdog import in_debugger
-from raft._harness.frames import copy_frames
 
 INTERVAL = 0.05  # s of a pause between two samples
 PERIOD = 6  # pauses between two readings of the threads' processor times

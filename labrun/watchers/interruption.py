@@ -16,8 +16,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, Protocol
 
-from raft._harness.frames import copy_frames, traceback_of
-from raft._harness.leaks import end_threads
+from labrpc.harness.frames import copy_frames, traceback_of
+from labrpc.harness.leaks import end_threads
 from raft.config import Trial
 
 __tracebackhide__ = True

@@ -13,9 +13,9 @@ from types import FrameType
 from typing import Any
 
 from labrpc import Request
+from labrpc.harness.threads import Place, held_at
 from labrun.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
-from raft._harness.threads import Place, held_at
 
 
 class LockedCalls:

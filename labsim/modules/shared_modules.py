@@ -60,12 +60,21 @@ class SharedModules:
 
     def release(self) -> None:
         """Let the modules refer to those of the process. Forget all of them if they cannot be used again."""
+        for path in self._paths:
+            _forget_submodules(_known[path][0])
         reusable = self._self_contained and all(_is_unchanged(*namespace) for namespace in self._namespaces)
         self.builtins.update(vars(builtins))
         for module, imports in map(_known.__getitem__, self._paths):
             vars(module).update({variable: sys.modules.get(name) for variable, name in imports.items()})
         if not reusable:
             _known.clear()
+
+
+def _forget_submodules(package: ModuleType) -> None:
+    """Remove the attributes that importing its submodules has given to a package. The next world sets its own."""
+    for name, value in list(vars(package).items()):
+        if type(value) is ModuleType and value.__name__ == f"{package.__name__}.{name}":
+            delattr(package, name)
 
 
 def _is_unchanged(names: Mapping[str, Any], values: list[object]) -> bool:

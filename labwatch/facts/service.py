@@ -10,6 +10,7 @@ from itertools import islice
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
+from labrpc.harness.differences import short_repr
 from labwatch.facts.fact import Fact
 from labwatch.facts.progress import LAST_PHASE
 from labwatch.facts.state_index import StateIndex, is_constant
@@ -17,7 +18,6 @@ from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
 from labwatch.views.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.views.trial_index import ServiceEvidence
-from raft._harness.differences import short_repr
 
 LOST = "no longer contains"
 

@@ -25,8 +25,8 @@ from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Sou
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
     from kvraft._harness.operation import Operation
-    from raft._harness.failures import FailureKind
-    from raft._harness.threads import ThreadFacts
+    from labrpc.harness.failures import FailureKind
+    from labrpc.harness.threads import ThreadFacts
 
 NO_MESSAGE = Message()
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}

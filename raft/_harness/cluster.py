@@ -3,7 +3,7 @@
 Clean-up kills all Rafts, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a
 LeakWarning for each line that they execute, and ends them. Threads that cannot be ended remain in `Trial.leaked`.
-A Raft without Kill gets no warning, because the harness ends its threads (raft._harness.without_kill).
+A Raft without Kill gets no warning, because the harness ends its threads (labrpc.harness.without_kill).
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ import types
 from typing import cast
 
 import labrpc
-from raft._harness.delays import Delays
-from raft._harness.failures import LabFailure
-from raft._harness.leaks import end_threads, end_waits, wait_for_threads, warn_of_leaks
+from labrpc.harness.delays import Delays
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.leaks import end_threads, end_waits, wait_for_threads, warn_of_leaks
+from labrpc.harness.supervisor import Supervisor
+from labrpc.harness.thread_report import describe_hang
+from labrpc.harness.threads import Stacks
+from labrpc.harness.trial import BaseTrial
+from labrpc.harness.without_kill import RaftWithoutKill, has_kill
 from raft._harness.observed_raft import ObservedRaft, check_methods
 from raft._harness.services import Services
-from raft._harness.supervisor import Supervisor
-from raft._harness.thread_report import describe_hang
-from raft._harness.threads import Stacks
-from raft._harness.trial import BaseTrial
-from raft._harness.without_kill import RaftWithoutKill, has_kill
 from raft.api import ApplyCh, Raft
 from raft.persister import Persister
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from raft._harness.failures import LabFailure
-from raft._harness.observer import Observer
-from raft.api import Raft
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.observer import Observer
+from raft.api import ApplyMsg, Raft
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -50,3 +50,15 @@ def check_methods(rf: object) -> None:
             raise LabFailure(
                 f"Make must return a Raft with a method {method}", f"it returned {rf!r}", kind="wrong result"
             )
+
+
+def as_apply_msg(message: Any) -> ApplyMsg:
+    """Return a message on applyCh as an ApplyMsg, from which observers can read without running code of the solution.
+
+    The solution may use a class of its own, with properties. Call this also if there is no observer.
+    """
+    if type(message) is ApplyMsg:
+        return message
+    copy = ApplyMsg()
+    vars(copy).update({name: getattr(message, name, default) for name, default in vars(copy).items()})
+    return copy

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import labgob
-from raft._harness.command_summary import as_apply_msg
-from raft._harness.differences import around_index, describe_command
-from raft._harness.observer import Observer
+from labrpc.harness.differences import around_index, describe_command
+from labrpc.harness.observer import Observer
+from raft._harness.observed_raft import as_apply_msg
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
 
 __tracebackhide__ = True

@@ -73,7 +73,7 @@ class Judge:
     def _make_trial(self, *trial: Any) -> Any:
         return self.world.import_module("raft.config").Trial(self._make, *trial, host=self)
 
-    # --- what the harness asks of its Host (raft._harness.trial) ---
+    # --- what the harness asks of its Host (labrpc.harness.trial) ---
 
     def prepare(self, n: int) -> None:
         self._ready = {i: self._start(i) for i in range(n)}

@@ -9,12 +9,12 @@ from collections.abc import Callable
 from typing import Any
 
 import labgob
+from labrpc.harness.observer import NoObserver
+from labrpc.harness.steps import Step, StepKind
 from labrun.isolated.protocol import frames as wire
 from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
 from labwatch.source.lines import CallSite, Line
-from raft._harness.observer import NoObserver
-from raft._harness.steps import Step, StepKind
 from raft.config import LabFailure, LeakWarning, Trial
 
 MAX_RACES = 1000  # of a trial

@@ -14,11 +14,11 @@ from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
 
+from labrpc.harness.command_summary import Unread
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.server_proxy import Part, Server
 from labrun.isolated.protocol import frames as wire
 from labrun.sanitize import shown
-from raft._harness.command_summary import Unread
 from raft.api import ApplyMsg
 from raft.config import LabFailure
 
@@ -80,6 +80,6 @@ class ServiceJudge(Judge):
 
 
 def _command(summary: wire.Summary) -> Any:
-    """Return a command as raft._harness.command_summary has summarised it in a server process. Raises FrameError."""
+    """Return a command as labrpc.harness.command_summary has summarised it in a server process. Raises FrameError."""
     value = wire.unbox_command(summary.value)
     return value if summary.fields is None else Unread(shown(str(value)), summary.fields)

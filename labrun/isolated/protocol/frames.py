@@ -204,7 +204,7 @@ class Save(Frame, frozen=True):
 
 
 class Summary(msgspec.Struct, frozen=True, array_like=True):
-    """A command of lab 3 (raft._harness.command_summary): the box of a plain value, or of a text, with fields."""
+    """A command of lab 3 (labrpc.harness.command_summary): the box of a plain value, or of a text, with fields."""
 
     value: Value
     fields: Annotated[dict[Name, int | Name], msgspec.Meta(max_length=MAX_FIELDS)] | None = None

@@ -21,6 +21,7 @@ import traceback
 from os import _exit  # the solution's os._exit is another function
 from typing import Any, NoReturn
 
+from labrpc.harness.threads import Stacks
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.isolated.server import fork_server
@@ -28,7 +29,6 @@ from labrun.isolated.server.solution_server import SolutionServer
 from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution import load, locate
 from labrun.watchers.busy_loops import BusyLoopSampler
-from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 

@@ -25,7 +25,7 @@ class ServiceMaker:
 
     def __init__(self, import_module: Callable[[str], Any], send: Callable[[Any], None]) -> None:
         self._import = import_module
-        self._observer = _Observer(send, import_module("raft._harness.command_summary").summarize)
+        self._observer = _Observer(send, import_module("labrpc.harness.command_summary").summarize)
         self._observed_raft = import_module("kvraft._harness.observed_raft")
 
     def use(self, raft: ModuleType, service: ModuleType) -> None:
@@ -48,7 +48,7 @@ class ServiceMaker:
     def threads_without_kill(self) -> list[threading.Thread]:
         """Return the threads of a Raft that has no Kill. They are no leaks."""
         raft = self._raft_maker.without_kill
-        return self._import("raft._harness.without_kill").threads_of([raft]) if raft else []
+        return self._import("labrpc.harness.without_kill").threads_of([raft]) if raft else []
 
 
 class _Observer:

@@ -29,6 +29,8 @@ import msgspec
 
 import labgob
 import labrpc
+from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
+from labrpc.harness.threads import Stacks, describe_exception, innermost_line
 from labrun import HOME
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.attributes import copy_of
@@ -37,8 +39,6 @@ from labrun.isolated.protocol.message_schema import declare
 from labrun.isolated.server.local_classes import describe_missing_class, find_class
 from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.locate import Solution
-from raft._harness.thread_report import describe_hang, describe_thread, list_threads
-from raft._harness.threads import Stacks, describe_exception, innermost_line
 
 __tracebackhide__ = True
 
@@ -197,7 +197,7 @@ class SolutionServer:
     def _end_after_kill(self, answer: wire.Frame) -> NoReturn:
         """Let the solution's threads end after Kill, report those that do not, and exit."""
         self._judge.retire()
-        leaks = self._import("raft._harness.leaks")
+        leaks = self._import("labrpc.harness.leaks")
         left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
         excused = self._service.threads_without_kill() if self._service else []
         with warnings.catch_warnings(record=True) as found:
@@ -317,7 +317,7 @@ class SolutionServer:
 
     def _end_at_call(self, problem: str) -> NoReturn:
         """End the process because of a call of the solution, and tell the judge its line."""
-        caller, threads = sys._getframe(2), self._import("raft._harness.threads")
+        caller, threads = sys._getframe(2), self._import("labrpc.harness.threads")
         place = threads.Place(caller.f_code.co_name, caller.f_code.co_filename, caller.f_lineno)
         self.end(wire.Verdict("exit", f"{problem}\n{shown(str(place))}"))
 

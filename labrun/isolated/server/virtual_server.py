@@ -27,6 +27,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
+from labrpc.harness.threads import Stacks
 from labrun import LAB
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
@@ -51,7 +52,6 @@ from labsim import SimulationError, World
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread
 from labsim.scheduler.thread_dump import thread_states
-from raft._harness.threads import Stacks
 
 __tracebackhide__ = True
 
@@ -59,9 +59,9 @@ MODULES = (
     "labgob",
     "labrpc",
     "raft.api",
-    "raft._harness.leaks",
+    "labrpc.harness.leaks",
     "raft.persister",
-    "raft._harness.threads",
+    "labrpc.harness.threads",
 )  # that a server uses
 
 # Limits for compiling a solution before its servers start, because the judge waits: processor time, s; size of a file

@@ -7,12 +7,12 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
+from labrpc.harness.differences import short_repr
 from labwatch import journal as j
 from labwatch.causes import pointers
 from labwatch.causes.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named, where
 from labwatch.source.lines import Line
 from labwatch.views.trial_index import Call, Server, TrialIndex
-from raft._harness.differences import short_repr
 
 
 def nothing_applied(trial: TrialIndex) -> Iterator[str]:

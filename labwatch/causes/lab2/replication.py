@@ -8,6 +8,7 @@ import statistics
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from labrpc.harness.differences import short_repr
 from labwatch import journal as j
 from labwatch.causes import pointers
 from labwatch.causes.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
@@ -15,7 +16,6 @@ from labwatch.causes.lab2.interface import wrong_first_index
 from labwatch.causes.lab2.leaders import obeyed_older_leader
 from labwatch.source import code_patterns
 from labwatch.views.trial_index import Call, TrialIndex
-from raft._harness.differences import short_repr
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
 SMALL_STEP = 10  # entries

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
+from labrpc.harness.threads import ThreadFacts
 from labwatch.causes.common import GUESS, at, describe_fields, named, where
 from labwatch.causes.pointers import see, way_to_call
 from labwatch.source import code_patterns
@@ -19,7 +20,6 @@ from labwatch.source.code_places import describe
 from labwatch.source.lines import Line
 from labwatch.views.service_index import Entry, ServiceIndex, fields_of
 from labwatch.views.trial_index import TrialIndex
-from raft._harness.threads import ThreadFacts
 
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 LONG = 3.0  # s that an operation does not need while all servers are connected

@@ -9,12 +9,12 @@ from typing import Any
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
+from labrpc.harness.differences import short_repr
 from labwatch.causes.common import GUESS, at, describe_fields
 from labwatch.causes.lab3.request_numbers import looks_repeated
 from labwatch.causes.pointers import see
 from labwatch.source.lines import Line
 from labwatch.views.service_index import Entry, ServiceIndex, fields_of
-from raft._harness.differences import short_repr
 
 
 def answered_in_minority(service: ServiceIndex) -> Iterator[str]:

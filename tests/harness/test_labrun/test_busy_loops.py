@@ -13,9 +13,9 @@ from types import SimpleNamespace
 import pytest
 
 from conftest import Lab
+from labrpc.harness.frames import copy_frames
 from labrun.watchers import busy_loops
 from labrun.watchers.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
-from raft._harness.frames import copy_frames
 
 PROGRAM = """\
 import time

@@ -393,9 +393,9 @@ def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
 
 
 def test_lab_finds_its_own_module_beside_one_of_the_solution(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """In real time, a server process imports raft._harness.leaks only when the server ends."""
+    """In real time, a server process imports labrpc.harness.leaks only when the server ends."""
     (tmp_path / "raft.py").write_text("def Make(*_): pass")
     (tmp_path / "leaks.py").touch()
-    monkeypatch.delitem(sys.modules, "raft._harness.leaks", raising=False)
+    monkeypatch.delitem(sys.modules, "labrpc.harness.leaks", raising=False)
     with load.loaded(locate.find("raft.py", tmp_path)):
-        assert importlib.import_module("raft._harness.leaks").wait_for_threads
+        assert importlib.import_module("labrpc.harness.leaks").wait_for_threads

@@ -11,7 +11,7 @@ import traceback
 import pytest
 
 from conftest import REPOSITORY
-from raft._harness.frames import copy_frames
+from labrpc.harness.frames import copy_frames
 
 
 def test_copy_keeps_the_stack_and_the_locals_after_the_thread_has_gone_on() -> None:
@@ -50,7 +50,7 @@ def test_frames_are_read_without_garbage_collection_and_only_if_wanted(
 
 COPIES_RUNNING_THREADS = """
 import gc, sys, threading, time
-from raft._harness.frames import copy_frames
+from labrpc.harness.frames import copy_frames
 
 class SlowGarbage:
     def __del__(self):

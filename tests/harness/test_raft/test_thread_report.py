@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
+from labrpc.harness.threads import Stacks, ThreadFacts, held_at
 from labrun.trials.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
-from raft._harness.thread_report import describe_hang, describe_thread, list_threads
-from raft._harness.threads import Stacks, ThreadFacts, held_at
 
 PROGRAM = """import threading
 class Server:

@@ -1,4 +1,4 @@
-"""Tests of raft._harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
+"""Tests of labrpc.harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from raft._harness.frames import copy_frames
+from labrpc.harness.frames import copy_frames
 from raft.api import ApplyMsg
 from raft.config import Trial
 
@@ -171,7 +171,7 @@ def test_crash_leaves_objects_of_all_servers_alone(trial: Trial, rafts: list[Raf
 def test_thread_that_catches_everything_stops_running(
     trial: Trial, rafts: list[Raft], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("raft._harness.without_kill.MAX_CAUGHT", 5)
+    monkeypatch.setattr("labrpc.harness.without_kill.MAX_CAUGHT", 5)
     caught: list[BaseException] = []
     may_end = threading.Event()
 

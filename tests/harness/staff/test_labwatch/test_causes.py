@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
+from labrpc.harness.failures import FailureKind
 from labrun.watchers.standstills import is_standstill
 from labwatch import Broken
 from labwatch.causes import likely
@@ -27,7 +28,6 @@ from labwatch.causes.lab2.replication import (
 )
 from labwatch.source.lines import Complaint, Line, Source
 from labwatch.views.trial_index import Evidence, TrialIndex
-from raft._harness.failures import FailureKind
 from raft.api import ApplyMsg
 from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import observe_trial

@@ -21,13 +21,13 @@ import pytest
 
 from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
+from labrpc.harness.command_summary import summarize
+from labrpc.harness.threads import held_at
 from labrun.isolated.judge import trial as isolated
 from labrun.solution import locate as solution
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.scheduler import core as scheduler
-from raft._harness.command_summary import summarize
-from raft._harness.threads import held_at
 
 RAFT = """\
 import random, threading, time

@@ -148,4 +148,4 @@ def test_handout_gets_the_conftest_of_the_repository() -> None:
 def test_two_modules_read_the_frames_of_other_threads() -> None:
     """Their docstrings say how to do it without crashing Python. labsim cannot import the harness's module."""
     readers = {module for module, file in FILES.items() if b"sys._current_frames(" in file.read_bytes()}
-    assert readers == {"raft._harness.frames", "labsim.scheduler.thread_dump"}
+    assert readers == {"labrpc.harness.frames", "labsim.scheduler.thread_dump"}

@@ -1,4 +1,4 @@
-"""Tests of kvraft._harness.observed_raft and raft._harness.command_summary: the Raft that a key/value server uses."""
+"""Tests of kvraft._harness.observed_raft and labrpc.harness.command_summary: the Raft that a key/value server uses."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ import pytest
 import labgob
 from conftest import REPOSITORY, Lab
 from kvraft._harness.observed_raft import RaftMaker
+from labrpc.harness.command_summary import summarize
 from labwatch.journal import as_json
-from raft._harness.command_summary import summarize
 from raft.api import ApplyCh, ApplyMsg
 from raft.persister import Persister
 from support.fake_trial import FakeTrial

@@ -1,7 +1,7 @@
 """Facts about threads: where they are in the solution, and which locks they hold and wait for.
 
     stacks = Stacks(threads)
-    stacks.facts(thread)     # a ThreadFacts, which raft._harness.thread_report puts into words
+    stacks.facts(thread)     # a ThreadFacts, which labrpc.harness.thread_report puts into words
 
 `Stacks` reads the threads' stacks and source, in the same way on real threads and in virtual time. It runs no code of
 the solution, so it also works on one that is stuck.
@@ -31,8 +31,8 @@ from typing import Any, Protocol
 
 import labgob
 import labrpc
-from raft._harness.frames import copy_frames
-from raft._harness.locks_in_source import locks_at
+from labrpc.harness.frames import copy_frames
+from labrpc.harness.locks_in_source import locks_at
 
 _GENERATED = "<"  # begins the file names of generated code, such as "<string>" for a dataclass's methods
 _INFRASTRUCTURE = (_GENERATED, *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)))

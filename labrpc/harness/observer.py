@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any, Literal, Protocol
 
 import labrpc
-from raft.api import ApplyMsg
 
 CheckStep = Literal["began", "retry", "passed", "failed", "ended"]
 
@@ -39,7 +38,7 @@ class Observer(labrpc.Observer, Protocol):
     def saved(self, server: int, incarnation: int, state: bytes, snapshot: bytes) -> None:
         """The server saved its state, its snapshot or both. These are the current contents of its persister."""
 
-    def applied(self, server: int, incarnation: int, message: ApplyMsg) -> None:
+    def applied(self, server: int, incarnation: int, message: Any) -> None:
         """The service received a message from applyCh."""
 
     def made_snapshot(self, server: int, incarnation: int, index: int, snapshot: bytes) -> None:
@@ -58,7 +57,7 @@ class Observer(labrpc.Observer, Protocol):
         """The harness added a line to the trial's log: a method of Config that the test called, or a check's result."""
 
     def checked(self, check: int, step: CheckStep, text: str) -> None:
-        """A check of the test took a step (raft._harness.check_events). `check` counts the checks of a trial, from 1.
+        """A check of the test took a step (labrpc.harness.check_events). `check` counts the checks of a trial, from 1.
 
         `text` is the check's name at "began", the reason for another attempt at "retry", and otherwise its result.
         """

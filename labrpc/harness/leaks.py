@@ -11,8 +11,8 @@ import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 
-from raft._harness.frames import copy_frames
-from raft._harness.threads import Place, Stacks
+from labrpc.harness.frames import copy_frames
+from labrpc.harness.threads import Place, Stacks
 
 __tracebackhide__ = True
 

@@ -8,13 +8,13 @@ import traceback
 import types
 from typing import NoReturn
 
-from raft._harness.check_events import Checks
-from raft._harness.failures import FailureKind, LabFailure
-from raft._harness.leaks import Crashed
-from raft._harness.observer import NoObserver
-from raft._harness.steps import Step, StepKind
-from raft._harness.threads import describe_exception, innermost_line, server_at
-from raft._harness.trial import BaseTrial
+from labrpc.harness.check_events import Checks
+from labrpc.harness.failures import FailureKind, LabFailure
+from labrpc.harness.leaks import Crashed
+from labrpc.harness.observer import NoObserver
+from labrpc.harness.steps import Step, StepKind
+from labrpc.harness.threads import describe_exception, innermost_line, server_at
+from labrpc.harness.trial import BaseTrial
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 

@@ -1,11 +1,11 @@
-"""Put the facts about threads (raft._harness.threads) into words, for all ways to run a trial."""
+"""Put the facts about threads (labrpc.harness.threads) into words, for all ways to run a trial."""
 
 from __future__ import annotations
 
 import collections
 from collections.abc import Iterable, Sequence
 
-from raft._harness.threads import AwaitedLock, ThreadFacts
+from labrpc.harness.threads import AwaitedLock, ThreadFacts
 
 MAX_LINES = 50  # in a list of threads
 

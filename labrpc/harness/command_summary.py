@@ -8,8 +8,6 @@ from collections.abc import Iterator
 from types import MemberDescriptorType
 from typing import Any
 
-from raft.api import ApplyMsg
-
 MAX_FIELDS = 10  # of a summary
 MAX_LENGTH = 200  # characters of a field
 
@@ -50,18 +48,6 @@ def summarize(command: Any) -> Any:
     fields = dict(itertools.islice(_fields(command), MAX_FIELDS))
     text = " ".join([type(command).__name__, *(str(value)[:30] for value in fields.values())])
     return Unread(f"<{text}>", {name: value for name, value in fields.items() if len(str(value)) <= MAX_LENGTH})
-
-
-def as_apply_msg(message: Any) -> ApplyMsg:
-    """Return a message on applyCh as an ApplyMsg, from which observers can read without running code of the solution.
-
-    The solution may use a class of its own, with properties. Call this also if there is no observer.
-    """
-    if type(message) is ApplyMsg:
-        return message
-    copy = ApplyMsg()
-    vars(copy).update({name: getattr(message, name, default) for name, default in vars(copy).items()})
-    return copy
 
 
 def _fields(command: Any, prefix: str = "") -> Iterator[tuple[str, int | str]]:

@@ -9,7 +9,7 @@ thread ends itself: after the crash, these steps raise `Crashed` in the thread t
 - waiting for a Condition, an Event or a Queue in a method of the Raft.
 
 A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards. applyCh drops all further messages.
-Threads that take none of these steps are ended in clean-up (raft._harness.leaks).
+Threads that take none of these steps are ended in clean-up (labrpc.harness.leaks).
 """
 
 from __future__ import annotations
@@ -21,9 +21,8 @@ import threading
 from collections.abc import Sequence
 from typing import Any, NoReturn
 
-from raft._harness.leaks import Crashed, end_waits, threads_using
-from raft.api import ApplyCh
-from raft.persister import Persister
+from labrpc.harness.leaks import Crashed, end_waits, threads_using
+from labrpc.harness.persister import Persister
 
 __tracebackhide__ = True
 
@@ -41,7 +40,7 @@ class RaftWithoutKill:
     the Raft crashes: a thread that ends may leave a lock held, for which such a call would wait for ever.
     """
 
-    def __init__(self, rf: Any, peers: Sequence[Any], persister: Persister, applyCh: ApplyCh) -> None:
+    def __init__(self, rf: Any, peers: Sequence[Any], persister: Persister, applyCh: Any) -> None:
         vars(self).update(_rf=rf, _instance=_Instance(rf, peers, persister, applyCh))
 
     def __getattr__(self, name: str) -> Any:
@@ -80,7 +79,7 @@ def threads_of(rafts: Sequence[RaftWithoutKill]) -> list[threading.Thread]:
 class _Instance:
     """A Raft from Make to its crash, with the arguments of Make."""
 
-    def __init__(self, rf: object, peers: Sequence[Any], persister: Persister, applyCh: ApplyCh) -> None:
+    def __init__(self, rf: object, peers: Sequence[Any], persister: Persister, applyCh: Any) -> None:
         self._rf = rf
         self._peers = peers
         self._persister = persister

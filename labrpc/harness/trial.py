@@ -9,12 +9,11 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 import labrpc
-from raft._harness.failures import LabFailure
-from raft._harness.observer import Observer
-from raft._harness.steps import Step
-from raft._harness.thread_report import describe_thread, list_threads
-from raft._harness.threads import SelfDeadlock, Stacks, ThreadFacts
-from raft.api import MakeRaft, Raft
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.observer import Observer
+from labrpc.harness.steps import Step
+from labrpc.harness.thread_report import describe_thread, list_threads
+from labrpc.harness.threads import SelfDeadlock, Stacks, ThreadFacts
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -65,7 +64,7 @@ class BaseTrial:
 
     def __init__(
         self,
-        make: MakeRaft,
+        make: Callable[..., Any],
         seed: str,
         out: Callable[[str], None],
         observer: Observer | None = None,
@@ -83,7 +82,7 @@ class BaseTrial:
         self.self_deadlocks: list[SelfDeadlock] = []  # in the solution, at the time when the test failed
         self.failure: LabFailure | None = None  # the first failure that was found in the background
         self.failed = threading.Event()
-        self.wrap_raft: Callable[[Raft], Raft] = lambda rf: rf  # applied to each Raft that the test may call
+        self.wrap_raft: Callable[[Any], Any] = lambda rf: rf  # applied to each Raft that the test may call
         self.abandoned: threading.Thread | None = None  # the test's thread, if another one cleans up in its place
         self.clean_up: Callable[[BaseException], None] = lambda e: None  # does what the exception would do there
 
@@ -115,10 +114,10 @@ class BaseTrial:
     def prepare(self, n: int) -> None:
         pass
 
-    def service(self, rf: Raft) -> labrpc.Service:
+    def service(self, rf: Any) -> labrpc.Service:
         return labrpc.MakeService(rf)
 
-    def crash(self, rf: Raft) -> bool:
+    def crash(self, rf: Any) -> bool:
         return False
 
     def places(self, threads: Collection[threading.Thread]) -> list[str]:

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable
 from typing import Self
 
-from raft._harness.observer import CheckStep, Observer
+from labrpc.harness.observer import CheckStep, Observer
 
 __tracebackhide__ = True
 

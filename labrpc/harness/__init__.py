@@ -1,0 +1,1 @@
+"""The harness that all labs share. It knows no protocol."""
