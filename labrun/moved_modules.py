@@ -55,24 +55,41 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labsim.unsupported": "labsim.modules.unsupported",
     "labsim.vector_clocks": "labsim.race.vector_clocks",
     "labwatch.call_graph": "labwatch.source.call_graph",
-    "labwatch.causes.applying": "labwatch.causes.lab2.applying",
-    "labwatch.causes.elections": "labwatch.causes.lab2.elections",
-    "labwatch.causes.interface": "labwatch.causes.lab2.interface",
-    "labwatch.causes.leaders": "labwatch.causes.lab2.leaders",
-    "labwatch.causes.persistence": "labwatch.causes.lab2.persistence",
-    "labwatch.causes.pitfalls": "labwatch.causes.lab2.pitfalls",
-    "labwatch.causes.replication": "labwatch.causes.lab2.replication",
-    "labwatch.causes.request_numbers": "labwatch.causes.lab3.request_numbers",
-    "labwatch.causes.rules": "labwatch.causes.lab2.rules",
-    "labwatch.causes.service_progress": "labwatch.causes.lab3.service_progress",
-    "labwatch.causes.service_results": "labwatch.causes.lab3.service_results",
-    "labwatch.causes.threads": "labwatch.causes.lab2.threads",
+    "labwatch.causes": ("labrun.labs.lab2.diagnoses",),
+    "labwatch.causes.common": "labrun.labs.lab2.diagnoses.common",
+    "labwatch.causes.lab2": "labrun.labs.lab2.diagnoses.order",
+    "labwatch.causes.lab3": "labrun.labs.lab3.diagnoses.order",
+    "labwatch.causes.pointers": "labrun.labs.lab2.diagnoses.pointers",
+    "labwatch.causes.applying": "labrun.labs.lab2.diagnoses.applying",
+    "labwatch.causes.elections": "labrun.labs.lab2.diagnoses.elections",
+    "labwatch.causes.interface": "labrun.labs.lab2.diagnoses.interface",
+    "labwatch.causes.leaders": "labrun.labs.lab2.diagnoses.leaders",
+    "labwatch.causes.persistence": "labrun.labs.lab2.diagnoses.persistence",
+    "labwatch.causes.pitfalls": "labrun.labs.lab2.diagnoses.pitfalls",
+    "labwatch.causes.replication": "labrun.labs.lab2.diagnoses.replication",
+    "labwatch.causes.request_numbers": "labrun.labs.lab3.diagnoses.request_numbers",
+    "labwatch.causes.rules": "labrun.labs.lab2.diagnoses.rules",
+    "labwatch.causes.service_progress": "labrun.labs.lab3.diagnoses.service_progress",
+    "labwatch.causes.service_results": "labrun.labs.lab3.diagnoses.service_results",
+    "labwatch.causes.threads": "labrun.labs.lab2.diagnoses.threads",
     "labwatch.code_patterns": "labwatch.source.code_patterns",
     "labwatch.code_places": "labwatch.source.code_places",
     "labwatch.columns": "labwatch.views.text_timeline",
     "labwatch.message_text": "labwatch.views.message_text",
-    "labwatch.newer_terms": "labwatch.raft_rules.newer_terms",
+    "labwatch.newer_terms": "labrun.labs.lab2.rules.newer_terms",
     "labwatch.paper": "labwatch.released_names",
+    "labwatch.raft_rules": ("labrun.labs.lab2.rules",),
+    "labwatch.raft_rules.applying": "labrun.labs.lab2.rules.applying",
+    "labwatch.raft_rules.commitment": "labrun.labs.lab2.rules.commitment",
+    "labwatch.raft_rules.elections": "labrun.labs.lab2.rules.elections",
+    "labwatch.raft_rules.findings": "labrun.labs.lab2.rules.findings",
+    "labwatch.raft_rules.logs": "labrun.labs.lab2.rules.logs",
+    "labwatch.raft_rules.monitor": "labrun.labs.lab2.rules.monitor",
+    "labwatch.raft_rules.newer_terms": "labrun.labs.lab2.rules.newer_terms",
+    "labwatch.raft_rules.storage": "labrun.labs.lab2.rules.storage",
+    "labwatch.raft_rules.terms": "labrun.labs.lab2.rules.terms",
+    "labwatch.raft_rules.timers": "labrun.labs.lab2.rules.timers",
+    "labwatch.raft_rules.traffic": "labrun.labs.lab2.rules.traffic",
     "labwatch.server_roles": "labwatch.views.server_roles",
     "labwatch.service_index": "labwatch.views.service_index",
     "labwatch.service_places": "labwatch.source.service_places",
@@ -196,7 +213,10 @@ class _Finder:
     """Finds and loads a module under its old path."""
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return ModuleSpec(name, self) if name in MOVED_MODULES else None  # type: ignore[arg-type]
+        if name not in MOVED_MODULES:
+            return None
+        is_package = any(old.startswith(f"{name}.") for old in MOVED_MODULES)
+        return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None

@@ -77,7 +77,7 @@ class Record:
     lines: tuple[str, ...] = ()  # printed by the lab
     broken: tuple[str, ...] = ()  # broken rules of the paper, if they were checked
     unchecked: tuple[str, ...] = ()  # rules that could not be checked, with reasons
-    causes: tuple[str, ...] = ()  # likely mistakes in the solution (labwatch.causes)
+    causes: tuple[str, ...] = ()  # likely mistakes in the solution
     warnings: tuple[str, ...] = ()  # LabgobWarning, LeakWarning, and those of the paper's rules if the trial passed
     story: str = ""  # the scenario that a hunt has found, as a file with a lab test
     log: str | None = None  # the file of the failure's log, relative to the report

@@ -17,7 +17,7 @@ from labrun.record import Record
 
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
-ExtendedRules = Literal["off", "list", "count"]  # the effect of labwatch.raft_rules.EXTENDED_RULES
+ExtendedRules = Literal["off", "list", "count"]  # the effect of labrun.labs.lab2.rules.EXTENDED_RULES
 POINTS = 10.0  # for each test, unless the policy says otherwise
 
 

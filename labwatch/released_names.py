@@ -1,7 +1,7 @@
-"""The names of the released module `labwatch.paper` (labrun.moved_modules)."""
+"""The released name `labwatch.Monitor`, and the names of the released module `labwatch.paper`."""
 
+from labrun.labs.lab2.rules import Broken, Monitor
 from labwatch.journal import Journal
-from labwatch.raft_rules import Broken, Monitor
 
 __all__ = ["Broken", "Monitor", "judge"]
 

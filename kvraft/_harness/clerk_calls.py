@@ -1,4 +1,4 @@
-"""The RPCs of clerks, which the diagnoses of a failed trial read (labwatch.causes)."""
+"""The RPCs of clerks, which the diagnoses of a failed trial read."""
 
 from __future__ import annotations
 

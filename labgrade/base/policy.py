@@ -83,7 +83,7 @@ class Grading:
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
     late_penalty: Share = 0.0  # the share of its points that a late submission loses
     paper: Paper = "warn"  # whether a broken rule of the paper is listed or a failure
-    extended_rules: ExtendedRules = "list"  # whether they can cost points (labwatch.raft_rules.EXTENDED_RULES)
+    extended_rules: ExtendedRules = "list"  # whether they can cost points (labrun.labs.lab2.rules.EXTENDED_RULES)
     not_run: NotRun = "fail"  # how trials count for which there was no time (labgrade.autograder)
     tests: list[str] = field(default_factory=list)  # files with lab tests of the course's own, absolute
     assignment: str = ""  # its name in Canvas's gradebook

@@ -124,7 +124,7 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
     """Run the bugs of some parts, each on the tests of its part.
 
     For each bug, it prints the share of each test's trials that failed by the lab's own checks, the share that broke a
-    rule of the paper (labwatch.raft_rules), and the most frequent rule. A result contradicts the bug's docstring if the
+    rule of the paper, and the most frequent rule. A result contradicts the bug's docstring if the
     docstring makes it less probable than 1%.
 
     `grading` has the settings (its parts are ignored), and `only` names the bugs to run, all if empty. Returns 1 if a

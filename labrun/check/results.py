@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, Check, Part
+from labrun.labs.lab2.rules import EXTENDED_RULES
 from labrun.record import LAB_WARNING, Record, without_numbers
-from labwatch.raft_rules import EXTENDED_RULES
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
 

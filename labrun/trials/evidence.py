@@ -1,4 +1,4 @@
-"""Explain a failed trial: collect its evidence, and choose its facts (labwatch.facts) and causes (labwatch.causes)."""
+"""Explain a failed trial: collect its evidence, and choose its facts (labwatch.facts) and causes."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def explain(
 
     Causes need its journal, and facts also its recording. After an internal error, the only line says so.
     """
-    from labwatch.causes import likely_causes  # imported here, because few trials need it
+    from labrun.labs.lab2.diagnoses import likely_causes  # imported here, because few trials need it
     from labwatch.views.trial_index import TrialIndex
 
     if run.journal is None:
@@ -65,8 +65,8 @@ def explain(
 
 def _facts(run: TrialRun, trial: TrialIndex, error: BaseException | None) -> tuple[list[str], list[str]]:
     """Return the facts of a trial, and a line that says why there are none, if something went wrong."""
-    from labwatch.causes import is_explained_by_source
-    from labwatch.facts.selection import choose_facts
+    from labrun.labs.lab2.diagnoses import is_explained_by_source
+    from labrun.labs.lab2.facts.selection import choose_facts
 
     recording = run.recording
     if not run.is_repeatable:

@@ -1,4 +1,4 @@
-"""Check one trial against the rules of the Raft paper (labwatch.raft_rules).
+"""Check one trial against the rules of the Raft paper (labrun.labs.lab2.rules).
 
 A RuleCheck follows the journal during the trial, or reads it afterwards. With `--paper`, `check` raises PaperBroken
 after the test has passed. Otherwise the findings are warnings, or explain a failure.
@@ -6,10 +6,10 @@ after the test has passed. Otherwise the findings are warnings, or explain a fai
 
 from __future__ import annotations
 
+from labrun.labs.lab2.rules import EXTENDED_RULES, Monitor
 from labrun.parts import must_save_state
 from labrun.scoring import ExtendedRules
-from labwatch import Broken, Journal, Monitor
-from labwatch.raft_rules import EXTENDED_RULES
+from labwatch import Broken, Journal
 
 __tracebackhide__ = True
 

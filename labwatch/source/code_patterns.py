@@ -1,7 +1,7 @@
 """Python pitfalls that can be recognised in a solution's source, without running it.
 
 A pattern may be harmless where it stands. So a diagnosis combines it with its effect in the trial
-(labwatch.causes.lab2.pitfalls).
+(labrun.labs.lab2.diagnoses.pitfalls).
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
     places.setters("commitIndex")       # the functions that assign it
     places.incrementer("currentTerm")   # the function that begins an election
 
-Diagnoses (labwatch.causes) point to these functions. A solution with other names gives no result, and then the
+Diagnoses point to these functions. A solution with other names gives no result, and then the
 diagnosis names no place.
 """
 

@@ -1,4 +1,4 @@
-"""An index of a trial's journal, for diagnoses (labwatch.causes) and time lines (labwatch.views.text_timeline).
+"""An index of a trial's journal, for diagnoses and time lines (labwatch.views.text_timeline).
 
     trial = TrialIndex(Evidence(journal, source, ...))
 
@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from labrpc import Loss
 from labwatch import journal as j
+from labwatch.finding import Broken
 from labwatch.message_fields import Fields, Message, Vocabulary
-from labwatch.raft_rules import Broken
 from labwatch.recognition import recognise
 from labwatch.source.code_places import Places
 from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source

@@ -12,20 +12,20 @@ import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
 from labrpc.harness.failures import FailureKind
-from labrun.watchers.standstills import is_standstill
-from labwatch import Broken
-from labwatch.causes import likely
-from labwatch.causes.lab2.applying import applied_out_of_order
-from labwatch.causes.lab2.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
-from labwatch.causes.lab2.leaders import obeyed_older_leader
-from labwatch.causes.lab2.pitfalls import late_binding
-from labwatch.causes.lab2.replication import (
+from labrun.labs.lab2.diagnoses import likely
+from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
+from labrun.labs.lab2.diagnoses.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
+from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
+from labrun.labs.lab2.diagnoses.pitfalls import late_binding
+from labrun.labs.lab2.diagnoses.replication import (
     backs_up_in_small_steps,
     everything_refused,
     lost_call_taken_for_refusal,
     majority_not_committed,
     next_index_below_1,
 )
+from labrun.watchers.standstills import is_standstill
+from labwatch import Broken
 from labwatch.source.lines import Complaint, Line, Source
 from labwatch.views.trial_index import Evidence, TrialIndex
 from raft.api import ApplyMsg
@@ -662,7 +662,7 @@ def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
 
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
-from labwatch.causes.lab2 import order
+from labrun.labs.lab2.diagnoses import order
 
 def diagnose(trial):
     raise KeyError("term 7")

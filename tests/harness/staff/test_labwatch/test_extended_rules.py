@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from labrun.labs.lab2.diagnoses.rules import broken_rule
+from labrun.labs.lab2.rules import EXTENDED_RULES
 from labwatch import Monitor
-from labwatch.causes.lab2.rules import broken_rule
-from labwatch.raft_rules import EXTENDED_RULES
 from labwatch.source.lines import Source
 from labwatch.views.trial_index import Evidence, TrialIndex
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply

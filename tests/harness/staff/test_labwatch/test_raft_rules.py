@@ -1,4 +1,4 @@
-"""Tests of labwatch.raft_rules: each rule has a broken Raft that breaks it, and no correct Raft breaks any."""
+"""Tests of labrun.labs.lab2.rules: each rule has a broken Raft that breaks it, and no correct Raft breaks any."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ import labgob
 from conftest import VARIANT
 from labrpc import Request
 from labrun.isolated.protocol.message_schema import declare, stand_in
+from labrun.labs.lab2.rules import REACTION_TIME
 from labwatch import Monitor
 from labwatch.journal import Delivered
 from labwatch.message_fields import Fields
-from labwatch.raft_rules import REACTION_TIME
 from raft.api import ApplyMsg
 from raft.raft import (
     AppendEntriesArgs,

@@ -1,4 +1,4 @@
-"""Tests of the warnings of labwatch.raft_rules. Each has a trial that gets it, and similar ones of correct Rafts."""
+"""Tests of the warnings of labrun.labs.lab2.rules. Each has a trial that gets it, and similar ones of correct Rafts."""
 
 from __future__ import annotations
 

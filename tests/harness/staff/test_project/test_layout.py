@@ -19,15 +19,15 @@ FOLDERS = {
     "labsim": ["errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
         "message_fields",
-        "journal recognition",
+        "finding journal recognition",
         "raft_rules source",
         "state",
         "views",
-        "picture causes facts",
+        "picture facts",
     ],
-    "labwatch.causes": ["common pointers", "lab2", "lab3"],
     "labrun": [
         "check_python lab_files library_folders moved_modules parts record report sanitize scoring trials_table version",
+        "labs",
         "solution",
         "command_line watchers",
         "trials",
@@ -77,6 +77,8 @@ IMPORTS = {module: set(imported_by(module)) for module in FILES}
 
 def test_packages_import_only_those_above_them() -> None:
     for module, imports in IMPORTS.items():
+        if module.endswith(".released_names"):  # an alias points to wherever the name is now
+            continue
         package = module.partition(".")[0]
         allowed = {package} if package == "labsim" else set(LAYERS[: LAYERS.index(package) + 1])
         assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module

@@ -1,0 +1,1 @@
+"""The labs, as the machinery sees them: one folder for each lab."""

@@ -1,0 +1,164 @@
+"""Diagnoses about leaders: their heartbeats, and whether they and their followers respect newer terms."""
+
+from __future__ import annotations
+
+import bisect
+import itertools
+import statistics
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from labrun.labs.lab2.diagnoses import pointers
+from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, at, by_link
+from labwatch import journal as j
+from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
+
+
+def no_heartbeats(trial: TrialIndex) -> Iterator[str]:
+    """A server said for long that it leads a term, and sent no AppendEntries in it."""
+    if trial.has_other_methods or not trial.has_field("append", "term") or any(kept_leading(trial)):
+        return
+    sent = {(c.sent.server, c.term) for kind in ("append", "install") for c in trial.calls_of(kind)}
+    for server, known in trial.servers.items():
+        led: dict[int, float] = {}
+        for time, _, term, leads in known.states:
+            if leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
+                yield (
+                    f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}, and sent "
+                    f"no AppendEntries in that term{pointers.unsent(trial, 'AppendEntries')}"
+                )
+
+
+def rare_heartbeats(trial: TrialIndex) -> Iterator[str]:
+    """A leader sent a follower AppendEntries at long intervals, while both were connected."""
+    for calls, interval in intervals(trial.calls_of("append")):
+        first = calls[0]
+        since, until = first.sent.time, calls[-1].sent.time
+        connected = all(trial.servers[s].was_connected(since, until) for s in (first.sent.server, first.sent.to))
+        if interval > 0.4 and connected:
+            yield (
+                f"server {first.sent.server}, leader of term {first.term}, sent server {first.sent.to} AppendEntries "
+                f"only every {interval:.2f} s, from {since:.3f} s on: election timeouts must be several times longer "
+                "than that, and the lab expects a new leader within 5 s"
+            )
+
+
+def too_many_heartbeats(trial: TrialIndex) -> Iterator[str]:
+    """A leader sent a follower AppendEntries without entries in quick succession."""
+    if not trial.has_field("append", "entries"):
+        return
+    for calls, interval in intervals(trial.heartbeats()):
+        news = len({call.commit for call in calls})  # a leader may report each commit at once
+        refusals = sum(call.log_differs for call in calls)  # and it may try again at once
+        if len(calls) > 2 * max(MANY_REFUSALS, news, 2 * refusals) and interval < 0.03:
+            often = f"every {1000 * interval:.0f} ms" if interval >= 0.001 else "one right after another"
+            yield (
+                f"server {calls[0].sent.server}, leader of term {calls[0].term}, sent server {calls[0].sent.to} "
+                f"AppendEntries without entries {often}: the lab allows about ten a second{GUESS}; see "
+                f"{pointers.way_to_call(trial, 'append')}"
+            )
+
+
+def intervals(calls: Iterable[Call]) -> Iterator[tuple[list[Call], float]]:
+    """The Calls of each leader to each follower in one term, and the median time between them (s)."""
+    for of in by_link(calls):
+        if len(of) > 3:
+            yield of, statistics.median(b.sent.time - a.sent.time for a, b in itertools.pairwise(of))
+
+
+def heartbeats_to_itself(trial: TrialIndex) -> Iterator[str]:
+    """A leader called its own AppendEntries, and then said in the same term that it does not lead."""
+    for call in trial.calls_of("append"):
+        server = call.sent.server
+        if call.sent.to == server and call.began:
+            states = trial.servers[server].states
+            later = [s for s in states if s[0] > call.began.time and s[1] == call.sent.incarnation]
+            if later and later[0][2] == call.term and not later[0][3]:
+                yield (
+                    f"server {server} sent AppendEntries of term {call.term} to itself, at {at(call.sent)}, and said "
+                    f"at {later[0][0]:.3f} s that it does not lead that term{GUESS}: see {trial.call_site('append')}"
+                )
+
+
+def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
+    """A server received a newer term in a request or reply, and later said that its term is older."""
+    for call in trial.calls.values():
+        if call.kind not in HANDLERS or call.term is None or not call.began or not call.delivered:
+            continue
+        in_reply = call.reply_term > call.term
+        if call.kind == "vote" and not (in_reply or call.yes):
+            continue  # a server that hears from a leader may ignore candidates (section 6)
+        term, patience = (call.reply_term, 1.0) if in_reply else (call.term, REACTION_TIME)
+        receiver: j.OfServer = call.delivered if in_reply else call.began
+        states = trial.servers[receiver.server].states
+        following = bisect.bisect(states, (call.delivered.time + patience,))
+        for time, incarnation, said, _ in states[following : following + 1]:
+            if incarnation == receiver.incarnation and said < term:
+                message = "a reply" if in_reply else call.sent.request.method
+                place = f"after {trial.call_site(call.kind)}" if in_reply else f"in {trial.handler(call.kind)}"
+                yield (
+                    f"server {receiver.server} received {message} with term {term} at {at(receiver)}, and said at "
+                    f"{time:.3f} s that its term is {said}{GUESS}: does it adopt a newer term {place}?"
+                    f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
+                )
+
+
+def kept_leading(trial: TrialIndex) -> Iterator[str]:
+    """A server acted as leader of a term in which it was no candidate, after it had led an older one."""
+    if trial.has_other_methods:
+        return
+    for (server, incarnation, term), (time, _) in trial.leaders().items():
+        candidacies = [t for s, i, t in trial.elections if (s, i) == (server, incarnation) and t <= term]
+        if not candidacies or term in candidacies:
+            continue
+        for call in trial.calls.values():
+            if call.kind not in HANDLERS:
+                continue
+            if call.sent.server == server and call.reply_term == term and call.delivered:
+                source = f"a reply at {at(call.delivered)}"
+            elif call.sent.to == server != call.sent.server and call.term == term and call.began:
+                source = f"a request at {at(call.began)}"
+            else:
+                continue
+            yield (
+                f"server {server} led term {max(candidacies)}, and at {time:.3f} s it acted as leader of term {term}, "
+                f"which it had only learned from {source}. A server that adopts a newer term becomes a follower "
+                f"(Figure 2, All Servers, rule 2){GUESS}: {_stepping_down(trial, server, term, call)}"
+            )
+
+
+def _stepping_down(trial: TrialIndex, server: int, term: int, call: Call) -> str:
+    """Ask about the code that should have stopped a leader, which has learned a term from this Call."""
+    said = {leads for _, _, said_term, leads in trial.servers[server].states if said_term == term}
+    learned = pointers.after_call(trial, call.kind) if call.sent.server == server else trial.handler(call.kind)
+    adopting = f"see {learned}{pointers.see(pointers.term_adopters(trial), ', and also')}"
+    sending = f"is the role checked before each request? See {pointers.way_to_call(trial, 'append')}"
+    return adopting if True in said else sending if said else f"{adopting}. Also, {sending}"
+
+
+def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:
+    """A server accepted AppendEntries of a term below one that it had already been in.
+
+    A success with a newer term is a refusal, unless the server saved a state of another size meanwhile.
+    """
+    rises: dict[tuple[int, int], list[tuple[int, float]]] = defaultdict(list)  # new terms of each server incarnation
+    for server in {call.sent.to for call in trial.calls_of("append")}:
+        for time, term, incarnation in trial.terms[server]:
+            known = rises[server, incarnation]
+            if not known or term > known[-1][0]:
+                known.append((term, time))
+    for call in trial.calls_of("append"):
+        if call.began is None or call.term is None or not call.answer.success:
+            continue
+        began, ended = call.began.number, call.handled or 0
+        saves = itertools.pairwise(trial.servers[call.sent.to].saves)
+        if call.yes or any(began < new.number and new.time <= ended and new.state != old.state for old, new in saves):
+            known = rises[call.sent.to, call.began.incarnation]
+            newer = bisect.bisect_right(known, call.term, key=lambda rise: rise[0])
+            term, time = known[newer] if newer < len(known) else (0, trial.end)
+            if time < call.began.time:
+                yield (
+                    f"server {call.sent.to} accepted AppendEntries of term {call.term} from server "
+                    f"{call.sent.server} at {at(call.began)}, but was in term {term} at {time:.3f} s{GUESS}: does "
+                    f"{trial.handler('append')} refuse older leaders?"
+                )

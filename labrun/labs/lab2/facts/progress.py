@@ -1,0 +1,220 @@
+"""The facts behind a cluster that makes no progress: the first stage that has stopped, and the condition that holds it.
+
+The stages are an election, replication to each follower, the leader's commit, the followers' commit, and applying.
+A log that is too large has stopped being trimmed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+
+from labrun.labs.lab2.facts.lost_state import Variables, last_save
+from labwatch.facts.fact import Fact
+from labwatch.facts.paper_variables import Name
+from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
+from labwatch.state.recording import Owner
+from labwatch.state.values import Key, value_text
+from labwatch.views.trial_index import Call
+
+LAST_PHASE = 1.5  # s before the failure, in which the stages are examined
+SETTLING_TIME = 0.3  # s that a stage may take
+
+
+class Progress:
+    """The last phase of a trial."""
+
+    def __init__(self, state: StateIndex, variables: Variables) -> None:
+        self._state, self._trial, self._variables = state, state.trial, variables
+        servers = state.trial.servers
+        faults = (time for known in servers.values() for time, _ in known.connected)
+        self._since = max([0.0, state.end - LAST_PHASE, *(t for t in faults if t < state.end - SETTLING_TIME)])
+        self._connected = {
+            server: Owner("raft", server, len(known.starts))
+            for server, known in sorted(servers.items())
+            if known.was_connected(self._since, state.end - SETTLING_TIME)
+        }
+        self._calls = [
+            call
+            for call in state.trial.calls.values()
+            if self._since <= call.sent.time <= state.end and {call.sent.server, call.sent.to} <= self._connected.keys()
+        ]
+
+    def facts(self) -> Iterator[Fact]:
+        if not self._connected:
+            return
+        votes = [call for call in self._calls if call.kind == "vote"]
+        appends = [call for call in self._calls if call.kind in ("append", "install")]
+        newest = max(appends, key=lambda call: (call.term or 0, call.sent.time), default=None)
+        if newest is None:
+            yield from self._no_leader(votes)
+        elif len({call.term for call in votes}) > 1 or any((call.term or 0) > (newest.term or 0) for call in votes):
+            yield from self._new_election(votes)
+        else:
+            yield from self._replication(self._connected[newest.sent.server], newest)
+
+    # --- elections ---
+
+    def _no_leader(self, votes: list[Call]) -> Iterator[Fact]:
+        trial, majority = self._trial, self._trial.n // 2
+        said = [(time, s) for s in self._connected for time, _, _, leads in trial.servers[s].states[-1:] if leads]
+        said += [(took.time, took.server) for took in trial.accepted[-1:] if took.server in self._connected]
+        leaders = [server for time, server in sorted(said) if time >= self._since]
+        elections = (requests for requests in trial.elections.values() if requests[0] in votes)
+        settled = self._state.end - SETTLING_TIME
+        if leaders and len(self._connected) <= majority:
+            for change in self._state.last_changes(self._connected[leaders[-1]], [self._variables["role"]]):
+                yield from self._state.with_reason(change)
+        elif leaders:  # it sends nothing
+            yield from self._stuck_before(self._connected[leaders[-1]], "AppendEntries", "role")
+        elif not votes:
+            yield from self._stuck(max(self._connected.values(), key=self._last_activity), "term", "timer", "role")
+        elif won := [r for r in elections if r[0].sent.time < settled and sum(bool(c.yes) for c in r) >= majority]:
+            yield from self._winner_does_not_lead(won[-1])
+        elif refused := [call for call in votes if call.yes is False]:
+            best = max(refused, key=lambda c: (c.message.lastlogterm or 0, c.message.lastlogindex or 0, c.sent.time))
+            yield from islice(self._refusal(best), 4)
+            yield from self._last(self._state.raft_of(best.sent), "timer", "term", until=best.sent.time + 0.01)
+        else:
+            yield from self._new_election(votes)
+
+    def _winner_does_not_lead(self, requests: list[Call]) -> Iterator[Fact]:
+        """Show how a candidate handled the votes of a majority."""
+        state, role = self._state, self._variables["role"]
+        winner, since = state.raft_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
+        until = since + SETTLING_TIME
+        yield from self._last(winner, "role", until=until)
+        yield from islice(state.unchanged(winner, role, since, until), 3)
+        steps = [step for step in state.steps if step.answered in requests]
+        yield from state.facts(steps[-1].changes if steps else ())
+
+    def _last_activity(self, owner: Owner) -> float:
+        return max((decision.time for decision in self._state.decisions[owner][-1:]), default=0.0)
+
+    def _new_election(self, votes: list[Call]) -> Iterator[Fact]:
+        """How the last election began, and when the candidate had last changed its timer and role."""
+        candidate, time = self._state.raft_of(votes[-1].sent), votes[-1].sent.time
+        for began in self._state.last_changes(candidate, [self._variables["term"]], time):
+            yield from self._state.facts([began])
+            yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
+            heard = [c for c, at in self._trial.received("append") if at.server == candidate.server and at.time < time]
+            for call in heard[-1:]:
+                text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
+                since = call.began.time if call.began else time
+                yield Fact(since, candidate, text)
+                leader, sending = self._state.raft_of(call.sent), self._trial.source.calls("AppendEntries")
+                deposed = self._state.between(leader, [self._variables["role"]], since, time)
+                until = deposed[0].time - 0.001 if deposed else time
+                yield from islice(self._state.stalled(leader, sending, since + 0.01, until), 1)
+            yield from map(self._state.decided, filter(None, [self._state.decision_behind(began)]))
+
+    # --- replication ---
+
+    def _replication(self, leader: Owner, newest: Call) -> Iterator[Fact]:
+        trial, settled = self._trial, self._state.end - SETTLING_TIME
+        taken = [took for took in trial.accepted if took.server == leader.server and took.time < settled]
+        wanted = max((took.index or 0 for took in taken if took.term == newest.term), default=0)
+        followers = [owner for owner in self._connected.values() if owner != leader]
+        for follower in followers:
+            calls = [c for c in self._calls if (c.sent.server, c.sent.to) == (leader.server, follower.server)]
+            answered = [call for call in calls if call.delivered and call.kind != "vote"]
+            if not calls:
+                yield from self._stuck_before(leader, "AppendEntries", "role")
+                return
+            if answered and not any(call.yes and call.last >= wanted for call in answered):
+                link = (c for c in trial.calls_of("append") if (c.term, c.sent.to) == (newest.term, follower.server))
+                last = next(reversed([call for call in link if call.delivered]), answered[-1])
+                yield from self._follower_lags(leader, follower, last if last.yes is False else answered[-1])
+                return
+        if wanted and newest.commit < wanted:
+            yield from self._stuck(leader, "commit", "match", "log")
+            return
+        for owner in (leader, *followers):
+            known = trial.servers[owner.server]
+            indices = [index for _, index in known.applied[owner.incarnation]] + [e.index for e in known.snapshots]
+            if max(indices, default=0) < wanted:
+                yield from self._not_applied(owner, wanted)
+                return
+        if not any(took.time >= self._since for took in trial.accepted):
+            yield from self._refused_start(leader)
+
+    def _follower_lags(self, leader: Owner, follower: Owner, call: Call) -> Iterator[Fact]:
+        """The follower's last answer, and how the leader came to send what it sends."""
+        state, next_index, log = self._state, self._variables["next"], self._variables["log"]
+        steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
+        moves = [(c, s.answered) for s in steps for c in s.of(next_index) if _may_concern(c.path, follower.server)]
+        yield from state.facts(change for change, _ in moves[-1:])
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 3)
+        for _, cause in moves[-1:]:
+            is_progress = cause is not None and (cause.kind == "install" or (cause.yes and cause.entries))
+            if cause and is_progress and not any(step.handling is cause and step.of(log) for step in state.steps):
+                yield from islice(self._refusal(cause), 1)  # the leader went on, though the follower stored nothing
+        if not moves or moves[-1][0].time < self._since:
+            yield from islice(state.unchanged(leader, next_index, self._since), 2)
+        yield from state.facts(change for change, _ in moves[-2:-1])
+        yield from self._last(leader, "log", "match", "base")
+
+    def _not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
+        state = self._state
+        commit = state.value(owner, self._variables["commit"], state.position_at(state.end))
+        if type(commit) is int and commit < wanted:
+            yield from self._stuck(owner, "commit", "log")
+            return
+        yield from self._last(owner, "commit", "applied")
+        for put in [put for put in state.recording.puts if put.owner == owner][-1:]:
+            text = f"put its last message on applyCh, with index {value_text(put.index)}"
+            yield state.action(put.origin, owner, text)
+        since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
+        puts = state.code.uses("put")
+        yield from list(state.stalled(owner, puts, since)) or islice(state.stopped(owner, puts), 1)
+
+    def _refused_start(self, leader: Owner) -> Iterator[Fact]:
+        decisions = [d for d in self._state.decisions[leader] if d.line.function == "Start" and d.time >= self._since]
+        for decision in [d for d in decisions[-1:] if d.outcome and self._state.code.leaves(d.line)]:
+            yield from self._state.with_inputs(decision)
+
+    # --- parts ---
+
+    def _refusal(self, call: Call) -> Iterator[Fact]:
+        """The decisive condition in a handler, with the request's numbers."""
+        verb = "refused" if call.yes is False else "answered"
+        if decision := self._state.decision_to_refuse(call):
+            yield from self._state.with_inputs(decision, f"{verb} {describe_request(call)}; ")
+
+    def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:
+        changes = self._state.last_changes(owner, [self._variables[name] for name in names], until)
+        yield from (self._state.last_fact(change, until) for change in changes[:1])
+        yield from self._state.facts(change for change in changes[1:] if not is_constant(change))
+
+    def _stuck(self, owner: Owner, name: Name, *others: Name) -> Iterator[Fact]:
+        """A variable's last change, the condition that keeps it from changing, and the last changes of others."""
+        yield from self._last(owner, name)
+        yield from islice(self._state.unchanged(owner, self._variables[name], self._since), 3)
+        yield from self._last(owner, *others)
+
+    def _stuck_before(self, owner: Owner, method: str, *others: Name) -> Iterator[Fact]:
+        """The condition that keeps a server from sending an RPC."""
+        yield from islice(self._state.stalled(owner, self._trial.source.calls(method), self._since), 4)
+        yield from self._last(owner, *others)
+
+
+def _may_concern(path: tuple[object, ...], peer: int) -> bool:
+    return Key(peer) in path or not any(isinstance(step, Key) for step in path)
+
+
+def log_not_trimmed(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+    """For the server with the largest saved state: what its last call of Snapshot did, or what keeps it from one."""
+    servers = {server: known for server, known in state.trial.servers.items() if known.saves}
+    server = max(servers, key=lambda server: servers[server].saves[-1].state)
+    owner = Owner("raft", server, len(servers[server].starts))
+    made = [e for e in servers[server].made_snapshots if e.time <= state.end]
+    since = made[-1].time if made else 0.0
+    service = owner._replace(part="service")
+    yield from state.stalled(service, state.code.uses("Snapshot"), max(since, state.end - LAST_PHASE))
+    for decision in [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end][-1:]:
+        yield state.decided(decision, f"was given a snapshot up to index {made[-1].index}; " if made else "")
+    trims = [c for c in state.changes[owner] if concerns(c, variables["log"]) and c.start is not None and c.old]
+    yield from state.facts(trims[-1:] or state.last_changes(owner, [variables["log"]]))
+    yield from state.facts(state.last_changes(owner, [variables["base"]]))
+    yield from last_save(state, owner, state.end)

@@ -1,0 +1,57 @@
+"""Check the rules of the Raft paper (Ongaro and Ousterhout, extended version) on the journal of a trial.
+
+    monitor = Monitor(durable=True, virtual=True)
+    journal.listen(monitor.see, monitor.kinds)    # during the trial, or afterwards: monitor.see(journal.events)
+    monitor.broken                                # the first violation of each rule, in the order of their times
+    monitor.warnings                              # safe behaviour with which a Raft disturbs itself
+    monitor.hints                                 # inefficient behaviour, and probable but uncertain mistakes
+    monitor.unchecked                             # which rules were not checked, and why
+
+`dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
+`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `saved_snapshots`; and with
+hints: `traffic`. They share the facts in `cluster`, and report to `findings`.
+
+**Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
+Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:
+
+- A reply counts when it is delivered. A handler may still run after its server has crashed, and its reply is lost.
+- A request counts when a live instance sends it. An instance is dead from its crash on.
+- Requests and replies can leave in another order than the server created them, and threads may react late to new data.
+- A solution may use a name of the paper for something else. Rules that need this field apply only if the first messages
+  show that it has the paper's meaning.
+
+**Names.** Methods and fields are recognised by their names (labwatch.message_fields) or by their values
+(labwatch.recognition). If a field of the paper stays unknown or has another type, the rules that need it are not
+checked. If RequestVote's args have a field that may be a PreVote flag, no rule about RequestVote is checked.
+
+**Indices.** The rules about logs apply only to solutions that number entries as the lab does: the leader sends each
+command that Start accepted at the index and in the term that Start returned. The rules apply from the first such
+command on, until a leader sends a command at another index or in another term. They also end after a snapshot if a
+field that Figure 2 does not have may tell from where PrevLogIndex counts. Rules that need LeaderCommit or LastLogIndex
+apply only if the first message with this field has 0 there.
+
+**Acknowledgements.** It is not always certain whether a reply acknowledges entries, so two kinds of rules differ:
+
+- A leader may commit only entries that a majority has acknowledged. For this, every possible acknowledgement counts,
+  also a reply to a heartbeat or a snapshot, or one without a Success flag. If a reply sets fields that Figure 2 does
+  not have (such as a match index), it may acknowledge all entries that the leader has sent. But a refusal acknowledges
+  only those before PrevLogIndex if a leader has committed entries on the basis of plain successes.
+- A follower must keep the entries that it has acknowledged. For this, only plain successes count: successful replies,
+  without additional fields, to requests with entries. A leader must also have committed an entry on their basis.
+
+**Crashes.** Parts 2A and 2B do not require that servers save anything. So without `durable`, the monitor stops at the
+first restart.
+
+Each message ends with the rule's place in the paper. "Figure 2, RequestVote, rule 2" means the second rule for the
+receiver of RequestVote.
+"""
+
+from labrun.labs.lab2.rules.findings import EXTENDED_RULES
+from labrun.labs.lab2.rules.monitor import Monitor
+from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
+from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
+from labwatch.finding import Broken
+from labwatch.message_fields import UNUSED_FIELDS
+from labwatch.raft_rules.cluster import PAPER_KINDS
+
+__all__ = ["EXTENDED_RULES", "MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]

@@ -1,0 +1,168 @@
+"""The rules of commitment (section 5.4): which entries a leader may commit, and which votes would endanger them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from labrun.labs.lab2.rules.findings import Findings, time_of
+from labrun.labs.lab2.rules.logs import Logs
+from labwatch import journal as j
+from labwatch.message_fields import Message
+from labwatch.raft_rules.cluster import Call, Cluster, Leader
+
+
+class Commitment:
+    """The entries that followers have acknowledged, and the indices that each instance may consider committed."""
+
+    def __init__(self, cluster: Cluster, logs: Logs, findings: Findings) -> None:
+        self._cluster = cluster
+        self._logs = logs
+        self._findings = findings
+        self.trusts_successes: bool | None = None  # whether a plain success is an acknowledgement; None: unknown
+        self._trusts_leader_commit: bool | None = None  # whether LeaderCommit counts as the lab does
+        self._last_led: dict[int, Leader] = {}  # by server: the last term that it has led since its start
+        # By server and incarnation: the highest index that it may know to be committed.
+        self._committed: dict[int, dict[int, int]] = defaultdict(lambda: defaultdict(int))
+
+    def see_start(self, e: j.Start) -> None:
+        self._last_led.pop(e.server, None)
+
+    def see_new_leader(self, leader: Leader) -> None:
+        self._last_led[leader.server] = leader
+
+    def see_applied(self, e: j.Applied) -> None:
+        leader = self._last_led.get(e.server)
+        if leader is None or not leader.acknowledged:
+            self.may_know(
+                e, e.index
+            )  # a Raft may save its commitIndex, and apply the entries up to there after a restart
+
+    def see_reply(self, call: Call, leader: Leader, reply: Message, e: j.Delivered) -> None:
+        """Note the entries that a reply to a leader may acknowledge."""
+        args = call.args
+        last = 0 if reply.success is False else args.last or args.lastincludedindex or 0
+        if reply.says_more:  # a refusal may name an entry that the leader finds in its own log
+            is_refusal = reply.success is False and self.trusts_successes
+            last = (args.prevlogindex or 0) - 1 if is_refusal else leader.last
+        self._acknowledge(leader, e, call.sent.to, last)
+
+    def see_success(self, call: Call, last: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
+        """Note a successful reply to AppendEntries. Return whether it certainly acknowledges entries."""
+        peer = call.sent.to
+        if reply.says_more and self.trusts_successes is not False:
+            self.trusts_successes = False  # the other fields may limit what a success acknowledges
+            self._findings.skip_logs(
+                "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
+                "set other fields only in refusals"
+            )
+        if not call.args.entries or self.trusts_successes is False or self._cluster.calls_other_methods:
+            return False  # a handler may answer a heartbeat without checking the log
+        leader.stored[peer] = max(leader.stored.get(peer, 0), last)
+        leader.stored_at.setdefault((peer, last), e.time)
+        majority = _majority(leader.stored, self._cluster.n, leader.server)
+        if majority >= leader.first_entry:
+            leader.surely_committed = majority
+        return True
+
+    def _acknowledge(self, leader: Leader, e: j.Delivered, peer: int, index: int) -> None:
+        """Note that a peer may have acknowledged the entries up to this index."""
+        if index <= leader.acknowledged.get(peer, 0):
+            return
+        leader.acknowledged[peer] = index
+        majority = _majority(leader.acknowledged, self._cluster.n, leader.server)
+        if majority > (leader.majorities[-1][0] if leader.majorities else 0):
+            leader.majorities.append((majority, e))
+        if majority >= leader.first_of_term:
+            leader.may_commit = majority
+            self.may_know(e, majority)
+
+    def may_know(self, e: j.OfServer, index: int) -> None:
+        """Note that the instance of an event may consider this index committed from now on."""
+        known = self._committed[e.server]
+        if index > known[e.incarnation]:
+            known[e.incarnation] = index
+
+    def check_vote(self, call: Call, e: j.Delivered) -> None:
+        """5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate".
+
+        A voter keeps a committed entry if it acknowledged it in the term of the commit or later.
+        """
+        voter, term, last_index, last_term = call.sent.to, call.term, call.args.lastlogindex, call.args.lastlogterm
+        if not self._logs.trusts_last_log_index or last_index is None or last_term is None:
+            return
+        for leader in self._cluster.leaders.values():
+            index = leader.surely_committed
+            if not index or leader.term >= term or (last_term, last_index) >= (leader.term, index):
+                continue
+            for later in self._cluster.leaders.values():
+                if leader.term <= later.term < term and later.stored.get(voter, 0) >= index:
+                    message = (
+                        f"server {voter} voted for {call.sent.server} in term {term} at {time_of(e)}, whose log ends "
+                        f"with entry {last_index} of term {last_term}; it had acknowledged the committed "
+                        f"entry {index} of term {leader.term} (section 5.4.1; Figure 2, RequestVote, rule 2)"
+                    )
+                    self._logs.report("vote for an older log", message, call.sent, e)
+
+    def check_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:
+        """5.4.2: "only log entries from the leader's current term are committed by counting replicas"; Figure 2,
+        Leaders, rule 4.
+
+        A leader also knows what was committed in earlier terms: from a LeaderCommit that reached it, from a snapshot,
+        from fields that Figure 2 does not have, or from a saved commitIndex. Its first message may contain that index.
+        A leader that sends min(commitIndex, matchIndex) may send it later.
+        """
+        if self._trusts_leader_commit is None:
+            self._trusts_leader_commit = commit == 0
+            if not self._trusts_leader_commit:
+                self._findings.skip_logs(f"commitment, because LeaderCommit is {commit} before anything is committed")
+        if not self._trusts_leader_commit or self._cluster.calls_other_methods:
+            return
+        if commit > self._logs.highest_index:
+            self._trusts_leader_commit = False
+            self._findings.skip_logs("commitment, because LeaderCommit is beyond the end of every log")
+            return
+        if leader.first_commit is None:
+            leader.first_commit = commit
+        elif commit > leader.first_commit and commit > leader.may_commit and commit > self._may_be_known_to_leader(e):
+            self._report_early_commit(leader, commit, e)
+        self.may_know(e, commit)
+        if self.trusts_successes is None and leader.surely_committed and commit >= leader.first_entry:
+            self.trusts_successes = True
+
+    def _report_early_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:
+        said = f"server {e.server}, leader of term {leader.term},"
+        entry = leader.log.get(commit)
+        entry_term = entry.term if entry else leader.previous_terms.get(commit)
+        counted = next((event for index, event in leader.majorities if index >= commit), None)
+        if counted is not None and entry_term is not None and entry_term < leader.term:
+            message = (
+                f"{said} committed index {commit}, an entry of term {entry_term}, when a majority had it "
+                f"(LeaderCommit {commit} at {time_of(e)}); only entries of its own term may be committed by counting "
+                "replicas (section 5.4.2, Figure 8)"
+            )
+            self._logs.report("commits too early", message, counted, e)
+            return
+        of = f"an entry of term {entry_term}, " if entry_term is not None else ""
+        acknowledged = {peer: leader.acknowledged.get(peer, 0) for peer in range(self._cluster.n) if peer != e.server}
+        message = (
+            f"{said} sent LeaderCommit {commit} at {time_of(e)}, {of}when its followers had acknowledged "
+            f"{acknowledged} (section 5.4.2; Figure 2, Leaders, rule 4)"
+        )
+        self._logs.report("commits too early", message, entry.sent if entry else e, e)
+
+    def _may_be_known_to_leader(self, e: j.Sent) -> int:
+        """Return the highest index that a leader may know to be committed from other sources than its own counting."""
+        if self._cluster.virtual:
+            return max(self._cluster.snapshot_of[e.server], self._committed[e.server][e.incarnation])
+        return self.may_be_known_to(e.server)  # entries up to a saved commitIndex may be applied late
+
+    def may_be_known_to(self, server: int) -> int:
+        """Return the highest index that any incarnation of a server may know to be committed."""
+        return max(self._cluster.snapshot_of[server], *self._committed[server].values(), 0)
+
+
+def _majority(acknowledged: dict[int, int], n: int, leader: int) -> int:
+    """Return the highest index that a majority of n servers has, the leader included, or 0."""
+    others = sorted(index for peer, index in acknowledged.items() if peer != leader)
+    needed = n // 2
+    return others[-needed] if 0 < needed <= len(others) else 0  # 0 if n is 1

@@ -1,0 +1,114 @@
+"""The methods that servers call, and the rules that their unknown names leave unchecked."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from labrpc import Request
+from labrun.labs.lab2.rules.findings import Findings
+from labwatch.message_fields import SPELT, Fields, Vocabulary, is_prevote
+
+MAX_NAME = 60  # characters of a method in a message
+
+RULES_OF_FIELDS = {
+    ("vote", "term"): "votes",
+    ("vote", "candidateid"): "votes",
+    ("vote reply", "votegranted"): "votes",
+    ("vote reply", "term"): "terms in replies",
+    ("append", "term"): "leaders and their logs",
+    ("append reply", "term"): "terms in replies",
+    ("install", "term"): "senders of snapshots",
+    ("install reply", "term"): "terms in replies",
+}
+RULES_OF_LOG_FIELDS = {
+    ("vote", "lastlogindex"): "logs of candidates",
+    ("vote", "lastlogterm"): "logs of candidates",
+    ("append", "prevlogindex"): "logs",
+    ("append", "prevlogterm"): "logs",
+    ("append", "entries"): "logs",
+    ("append", "leadercommit"): "commitment",
+    ("append reply", "success"): "acknowledged entries",
+    ("install", "lastincludedindex"): "snapshots",
+}
+"""The rules that need each field. Those about logs matter only in a trial in which Start has accepted a command."""
+
+
+class Method(NamedTuple):
+    name: str
+    kind: str  # a value of METHODS, or "other"
+    args: Fields
+    reply: Fields
+    is_unknown: bool  # whether it is neither in the paper nor a PreVote
+
+
+class Methods:
+    def __init__(self, vocabulary: Vocabulary, findings: Findings) -> None:
+        self.vocabulary = vocabulary
+        self.have_unknown_names = False
+        self._findings = findings
+        self._methods: dict[tuple[str, type, type], Method] = {}
+
+    def of(self, request: Request) -> Method:
+        key = request.method, request.args_type, request.reply_type
+        return self._methods.get(key) or self._methods.setdefault(key, self._add(request))
+
+    def _add(self, request: Request) -> Method:
+        kind = self.vocabulary.kind_of(request.method)
+        args, reply = self.vocabulary.args_of(request), self.vocabulary.reply_of(request)
+        self.have_unknown_names |= self.vocabulary.has_unknown_names(request)
+        if kind != "other":
+            self._note_missing_fields(args, kind)
+            self._note_missing_fields(reply, f"{kind} reply")
+        if args.has("entries") and (args.entry is None or args.entry.missing):
+            self._findings.skip_logs(
+                f"the contents of logs, because Term and Command are not recognised in the entries of {args.name}; "
+                "use a dataclass with these fields"
+            )
+        if kind == "vote" and args.kind != "vote" and not args.missing:
+            self._findings.skip(
+                f"votes, because {args.name} has {args.own[0][0]}, which is not in Figure 2; remove it, or send "
+                "PreVotes by a method PreVote"
+            )
+        return Method(request.method[:MAX_NAME], kind, args, reply, kind == "other" and not is_prevote(request.method))
+
+    def _note_missing_fields(self, fields: Fields, kind: str) -> None:
+        if not fields.defaults:
+            self._findings.skip(f"{fields.name}, because it has no dataclass fields")
+            return
+        may_be_prevote = kind == "vote" and fields.kind != kind  # then any unknown field leaves the votes unchecked
+        for_logs = {} if may_be_prevote else RULES_OF_LOG_FIELDS
+        always = dict.fromkeys(RULES_OF_FIELDS | RULES_OF_LOG_FIELDS, "votes") if may_be_prevote else RULES_OF_FIELDS
+        for rules_of, skip in ((always, self._findings.skip), (for_logs, self._findings.skip_logs)):
+            if missing := [name for name in fields.missing if (kind, name) in rules_of]:
+                rules = " and ".join(dict.fromkeys(rules_of[kind, name] for name in missing))
+                names = " or ".join(SPELT.get(name, name.capitalize()) for name in missing)
+                advice = "use this name" if len(missing) == 1 else "use these names"
+                skip(f"{rules}, because no field of {fields.name} is recognised as {names}; {advice}")
+
+    def can_read_logs(self) -> bool:
+        """Whether the names in all methods allow the rules about logs. If not, another line says so."""
+        appends = [method.args for method in self._methods.values() if method.kind == "append"]
+        if not appends:
+            return not any(method.is_unknown for method in self._methods.values())
+        return all(
+            args.has("term") and args.has("prevlogindex") and args.entry and not args.entry.missing for args in appends
+        )
+
+    def unknown(self, has_log: bool) -> list[str]:
+        """Say which rules are not checked because of methods that are not recognised."""
+        names = " and ".join(sorted({method.name for method in self._methods.values() if method.is_unknown})[:3])
+        kinds = {method.kind for method in self._methods.values()}
+        lines = [
+            f"not checked: {rules}, because servers call {names}, and no method is recognised as {name}; use this name"
+            for kind, name, rules in (
+                ("vote", "RequestVote", "votes"),
+                ("append", "AppendEntries", "leaders and their logs"),
+            )
+            if kind not in kinds
+        ]
+        if has_log and not lines:
+            lines.append(
+                f"not checked: commitment and saved entries, because servers also call {names}; call only RequestVote, "
+                "AppendEntries and InstallSnapshot"
+            )
+        return lines if names else []

@@ -1,0 +1,78 @@
+"""Check a trial with the names that its messages have turned out to use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from labrun.labs.lab2.rules.dispatcher import Dispatcher
+from labwatch import journal as j
+from labwatch.finding import Broken
+from labwatch.message_fields import Vocabulary
+from labwatch.message_fields.names import meaning_of
+from labwatch.message_fields.released import released_meaning_of
+from labwatch.recognition import recognise
+
+
+class Monitor:
+    """Checks the rules on one trial.
+
+    durable   whether servers must survive crashes with their state (parts 2C and 2D)
+    virtual   whether the trial ran in virtual time. In real time, threads on a busy machine can need longer than
+              REACTION_TIME
+    extended  if false, check as earlier releases did: without EXTENDED_RULES, and only with the names that they knew
+
+    The values in a trial can show the meaning of a method or field with an unknown name. So the monitor keeps the
+    events, as many as a journal does, and checks them again when it has recognised something else.
+    """
+
+    def __init__(self, *, durable: bool, virtual: bool, extended: bool = True) -> None:
+        self._how = {"durable": durable, "virtual": virtual, "extended": extended}
+        self._dispatcher = Dispatcher(Vocabulary(meaning=meaning_of if extended else released_meaning_of), **self._how)
+        self.kinds = self._dispatcher.kinds  # the events that `see` needs
+        self._events: list[j.Event] | None = [] if extended else None  # also None after too many
+        self._examined = 0  # the number of events from which the names were recognised
+
+    def see(self, events: Iterable[j.Event]) -> None:
+        """Check the next events. The monitor needs all events of its kinds, in their order."""
+        new = list(events)
+        self._dispatcher.see(new)
+        if self._events is not None:
+            self._events += new
+            if len(self._events) > j.RING or self._dispatcher.bytes > j.MAX_BYTES:
+                self._checked()
+                self._events = None
+
+    def _checked(self) -> Dispatcher:
+        """Return the rules, after they have seen all events with the names that these events show."""
+        methods, events = self._dispatcher.methods, self._events
+        if events and len(events) > self._examined and (methods.have_unknown_names or methods.vocabulary.recognised):
+            self._examined, recognised = len(events), recognise(events)
+            if recognised != methods.vocabulary.recognised:
+                self._dispatcher = Dispatcher(Vocabulary(recognised), **self._how)
+                self._dispatcher.see(events)
+        return self._dispatcher
+
+    @property
+    def broken(self) -> list[Broken]:
+        """The first violation of each rule, without the rules whose assumptions the trial has not confirmed."""
+        return self._checked().broken
+
+    @property
+    def warnings(self) -> list[str]:
+        """The first warning of each kind. Each begins with its kind, as in "needless election: ..."."""
+        return list(self._checked().findings.warnings.values())
+
+    @property
+    def hints(self) -> list[str]:
+        """Inefficient behaviour, and probable but uncertain mistakes."""
+        return self._checked().findings.hints
+
+    @property
+    def unchecked(self) -> list[str]:
+        """Which rules were not checked, and why. Rules about logs are listed only if Start accepted a command."""
+        return self._checked().unchecked
+
+    @property
+    def leader(self) -> int | None:
+        """The server that has sent as leader of the newest term, or None if no message showed that."""
+        return self._checked().leader

@@ -1,0 +1,1 @@
+"""All that the machinery knows about the key/value service."""

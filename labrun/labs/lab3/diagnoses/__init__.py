@@ -1,0 +1,1 @@
+"""The diagnoses of a key/value service. `order` lists them."""

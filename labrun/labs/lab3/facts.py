@@ -1,0 +1,194 @@
+"""The facts behind a wrong or missing result of a key/value service: what its servers did with the operation."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+
+from kvraft._harness.clerk_calls import ClerkCall
+from kvraft._harness.contradictions import first_contradiction
+from kvraft._harness.operation import Operation
+from labrpc.harness.differences import short_repr
+from labrun.labs.lab2.facts.progress import LAST_PHASE
+from labwatch.facts.fact import Fact
+from labwatch.facts.state_index import StateIndex, is_constant
+from labwatch.state.recording import Change, Decision, Origin, Owner
+from labwatch.state.values import Key, Object, Value, path_text, value_text
+from labwatch.views.service_index import CLOCK_SKEW, ServiceIndex, fields_of
+from labwatch.views.trial_index import ServiceEvidence
+
+LOST = "no longer contains"
+
+
+def facts_of_service(state: StateIndex, evidence: ServiceEvidence) -> Iterator[Fact]:
+    service = ServiceIndex(state.trial, evidence)
+    if state.trial.evidence.failure not in ("no return", "no progress"):
+        yield from _wrong_result(state, service)
+    elif any(call.sent.time > state.end - LAST_PHASE for call in state.trial.calls_of("append")):  # there is a leader
+        for operation in [o for o in service.operations if o.returned == math.inf][:1]:
+            if service.applied_entries(operation) or not service.entries(operation):  # otherwise the Raft is stuck
+                yield from _follow(state, service, operation)
+
+
+def _wrong_result(state: StateIndex, service: ServiceIndex) -> Iterator[Fact]:
+    """Follow the write that a Get contradicts, at the server that has answered the Get."""
+    contradiction = first_contradiction(service.evidence.history)
+    answer = service.answer(contradiction.get) if contradiction else None
+    if contradiction is None or answer is None:
+        wrong = (service.evidence.unexpected_key, service.evidence.wrong_key)
+        finished = [o for o in service.operations if o.returned <= state.end]
+        for operation in ([o for o in finished if o.key in wrong] or finished)[-1:]:
+            yield from _follow(state, service, operation)
+        return
+    get, write, kind = contradiction
+    effects = list(_effects(state, answer.server, write, get.returned)) if kind != "replaced" else []
+    yield from effects[-2:]
+    if kind == "missing" and effects and LOST not in effects[-1].text:  # only the Get lacks the value
+        yield from _follow(state, service, get)
+    elif kind == "missing" and effects:
+        yield from _snapshot_without(state, service, write)
+    else:
+        yield from _follow(state, service, service.lost_write(contradiction) or write, answer.server)
+    if kind == "missing" and not effects and not service.entries(get):
+        yield from _follow(state, service, get)
+
+
+def _snapshot_without(state: StateIndex, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
+    """The first snapshot that stands for a write's entry. A server that has lost the value may have restored it."""
+    index = min((entry.index for entry in service.applied_entries(write)), default=math.inf)
+    made = [e for known in state.trial.servers.values() for e in known.made_snapshots if e.index >= index]
+    first = min(made, key=lambda event: event.number, default=None)
+    if first is not None and (origin := state.recording.origins.get(first.number)):
+        text = f"made the first snapshot that covers entry {index}, up to index {first.index}"
+        yield state.action(origin, Owner("service", first.server, first.incarnation), text)
+
+
+def _effects(state: StateIndex, server: int, write: Operation, until: float) -> Iterator[Fact]:
+    """The changes after which a server's value for the key contained the write's value more or less often."""
+    counts: dict[str, int] = {}  # by field
+    changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
+    # A constructor begins with an empty table, also if it then restores the data.
+    restored = {(c.owner, c.field): c for c in changes if c.is_initial and _value_for(c, write.key) is not None}
+    for change in (c for c in changes if not c.is_initial or c in restored.values()):
+        if write.value and change.time >= write.called:
+            text = _value_for(change, write.key)
+            if text is not None and (count := text.count(write.value)) != counts.get(change.field, 0):
+                counts[change.field] = count
+                path = change.path if Key(write.key) in change.path else (*change.path, Key(write.key))
+                value = value_text(write.value) + (f" {count} times" if count > 1 else "")
+                restart = " after the restart" if change.is_initial and change.origin.stack else ""
+                text = f"{path_text(path)} {'now contains' if count else LOST} {value}{restart}"
+                yield from (replace(fact, text=text) for fact in state.facts([change]))
+
+
+def _value_for(change: Change, key: str) -> str | None:
+    """The string that a change leaves under a key, "" if it replaces a table without that key, or None."""
+    if Key(key) in change.path:
+        return _text(change.new)
+    if isinstance(change.new, dict) and all(isinstance(step, str) for step in change.path):
+        return _text(change.new.get(key, ""))
+    return None
+
+
+def _text(value: Value) -> str:
+    parts = value.fields.values() if isinstance(value, Object) else value if isinstance(value, tuple) else ()
+    return value if isinstance(value, str) else "".join(map(_text, parts))
+
+
+def _follow(
+    state: StateIndex, service: ServiceIndex, operation: Operation, server: int | None = None
+) -> Iterator[Fact]:
+    """An operation's command, its execution at a server (by default the one that took it), and how it ended."""
+    entries = service.applied_entries(operation) or service.entries(operation) or service.unrecognised(operation)
+    last = service.answer(operation)
+    numbers = _numbers_in(last) if last else set()
+    is_regular = any(entry.committed <= operation.returned < math.inf for entry in entries)
+    for entry in entries[-1:]:
+        origin = state.recording.origins.get(entry.took.number)
+        owner = Owner("service", entry.took.server, entry.took.incarnation)
+        if origin is not None:
+            text = f"passed {short_repr(entry.took.command)} to Start, index {entry.index}"
+            yield Fact(origin.time, owner, text, origin.stack, state.position_at(origin.time) - 0.75)
+        yield from islice(_execution(state, entry.took.server if server is None else server, entry.index, numbers), 3)
+        if origin is not None and (not is_regular or operation.kind == "Get"):
+            yield from map(state.decided, _later_decisions(state, owner, origin)[-1:])
+    if last is not None:
+        yield from _decision_without_start(state, last) if not entries else ()
+        facts = _facts_of_clerk(state, last, with_decision=not is_regular)
+        yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
+
+
+def _decision_without_start(state: StateIndex, call: ClerkCall) -> Iterator[Fact]:
+    """The last decision of a handler of this method while the server had the request."""
+    decisions = [d for d in state.recording.decisions if d.owner[:2] == ("service", call.server)]
+    during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]
+    threads = [d.ident for d in during if d.line.function == call.method.rpartition(".")[2]]
+    for decision in [decision for decision in during if [decision.ident] == threads[-1:]][-1:]:
+        yield from islice(state.with_inputs(decision), 2)
+
+
+def _facts_of_clerk(state: StateIndex, call: ClerkCall, *, with_decision: bool) -> Iterator[Fact]:
+    """The clerk's last decision in an operation, and its last change of each field that went into a request."""
+    clerk, operation = Owner("clerk", call.clerk, 1), call.operation
+    decisions = [d for d in state.decisions[clerk] if operation.called <= d.time <= operation.returned + CLOCK_SKEW]
+    yield from map(state.decided, decisions[-1:] if with_decision else ())
+    changing, sent = (
+        {c.field for c in state.changes[clerk] if not c.is_initial},
+        {0, *_numbers_in(call)},
+    )  # 0 is not sent
+    changes = (c for c in state.changes[clerk] if c.time <= call.sent + CLOCK_SKEW and c.field in changing)
+    newest = {change.field: change for change in changes}
+    yield from state.facts(change for change in newest.values() if type(change.new) is int and change.new in sent)
+
+
+def _numbers_in(call: ClerkCall) -> set[int]:
+    return {value for value in fields_of(call.args).values() if type(value) is int}
+
+
+def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
+    """Show how a service handled an entry: its decision whether to execute the entry, and the fields that it changed.
+
+    `numbers` are those of the request. One of them is the client's key in the table of executed operations.
+    """
+    receipts = [r for r in state.recording.receipts if r.owner.server == server and r.origin.time <= state.end]
+    found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
+    if not found:
+        return
+    receipt, following = receipts[found[-1]], receipts[found[-1] + 1 :][:1]
+    owner, origin, until = receipt.owner, receipt.origin, following[0].origin.time if following else math.inf
+    changes = [c for c in state.changes[owner] if c.origin.ident == origin.ident and origin.time <= c.time < until]
+    decisions = [d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until]
+
+    # The lines that store strings under keys execute writes. Of their conditions, those that read a field matter most.
+    stores = (c for c in state.recording.changes if c.owner.part == "service" and _is_store(c))
+    guards = {
+        (at[:2], needed)
+        for line in {at for c in stores for at in c.origin.stack[:2]}
+        for at, needed in state.code.guards(line)
+    }
+    guarding = [d for d in decisions if (d.line[:2], True) in guards or (d.line[:2], False) in guards]
+    blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
+    reading = [d for d in guarding if state.code.variables_read(d.line)]
+    stored = [change for change in changes if _is_store(change)]
+    for decision in reading[-1:] if stored else blocking[:1] or guarding[-1:]:
+        yield state.decided(decision, f"received entry {index}; ")
+        inputs = state.between(owner, state.code.variables_read(decision.line), 0.0, decision.time)
+        inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
+        yield from state.facts(
+            [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)][-1:]
+        )
+    yield from state.facts(stored[:1] or (change for change in changes if len(change.path) > 1))
+
+
+def _is_store(change: Change) -> bool:
+    return isinstance(change.new, str) and any(isinstance(step, Key) for step in change.path)
+
+
+def _later_decisions(state: StateIndex, owner: Owner, origin: Origin) -> list[Decision]:
+    """The decisions of a handler after it has called Start, until its thread calls Start again."""
+    again = (o.time for o in state.recording.origins.values() if o.ident == origin.ident and o.time > origin.time)
+    until, functions = next(again, math.inf), {line.function for line in origin.stack}
+    decisions = (d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until)
+    return [decision for decision in decisions if decision.line.function in functions]
