@@ -78,7 +78,7 @@ from labrpc import Loss, Request
 from labrpc.harness.command_summary import Unread as Unread
 from labrpc.harness.command_summary import summarize
 from labrpc.harness.observer import CheckStep
-from labwatch.message_fields import shown_length, unsent
+from labwatch.messages import shown_length, unsent
 from raft.api import ApplyMsg
 
 SCHEMA = 1

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labrpc import Request
+from labrun.labs.lab2.model.message_fields import Message, Vocabulary, likely_kind
 from labwatch import journal as j
-from labwatch.message_fields import Message, Vocabulary, likely_kind
 
 MAX_INDEX = 10_000  # a message with a higher index is ignored
 
@@ -46,7 +46,7 @@ class Call(NamedTuple):
     """A request, with the log and the snapshot that its sender had."""
 
     sent: j.Sent
-    kind: str  # a key of labwatch.message_fields.FIGURE
+    kind: str  # a key of labrun.labs.lab2.model.message_fields.FIGURE
     args: Message
     log: Log
     snapshot: int

@@ -17,6 +17,7 @@ from labrun.hunt.habits import SLOWEST, Habits, measure, probe_for
 from labrun.hunt.scenario import ScenarioRun
 from labrun.hunt.situations import Situation, Situations
 from labrun.hunt.steps import Scenario, Step
+from labrun.labs.lab2.model.message_fields import Vocabulary
 from labrun.record import Cause, cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution, SolutionError
@@ -26,7 +27,6 @@ from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported, World
 from labsim.scheduler.core import Schedule
 from labwatch import Journal
-from labwatch.message_fields import Vocabulary
 from raft.config import Config
 
 __tracebackhide__ = True

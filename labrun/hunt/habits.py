@@ -14,9 +14,9 @@ from dataclasses import dataclass, field, replace
 
 from labrun.hunt.cluster_view import kind_of_request
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
+from labrun.labs.lab2.model.message_fields import Recognised, Vocabulary, kind_of
+from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
-from labwatch.message_fields import Recognised, Vocabulary, kind_of
-from labwatch.recognition import recognise
 
 PROBE_SERVERS = 7  # each follower shows two election timeouts
 PROBE_PARTS = {"3A": "2C", "3B": "2D"}  # the probe runs without clients, whose commands would hide the heartbeats

@@ -12,15 +12,15 @@ from typing import Literal, NamedTuple
 
 from labrpc.harness.delays import MAX_SERVICE_HOLD
 from labrun.hunt.cluster_view import Call, ClusterView, agreed_length
+from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
-from labwatch.message_fields import Vocabulary
 from raft.config import SnapShotInterval
 
 
 class Arrival(NamedTuple):
     """A message arrives."""
 
-    kind: str  # of the request: a key of labwatch.message_fields.FIGURE
+    kind: str  # of the request: a key of labrun.labs.lab2.model.message_fields.FIGURE
     is_reply: bool
     age: int  # by how many terms the request is older than the server that gets the message: from -2 to 2
     at_leader: bool  # whether this server has last sent as a leader

@@ -19,9 +19,9 @@ from labwatch import Broken, Journal
 from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
+    from labrun.labs.lab2.model.trial_index import Evidence, ServiceEvidence, TrialIndex
     from labrun.solution.locate import Solution
     from labrun.trials.trial_run import TrialRun
-    from labwatch.views.trial_index import Evidence, ServiceEvidence, TrialIndex
 
 MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
 
@@ -49,7 +49,7 @@ def explain(
     Causes need its journal, and facts also its recording. After an internal error, the only line says so.
     """
     from labrun.labs.lab2.diagnoses import likely_causes  # imported here, because few trials need it
-    from labwatch.views.trial_index import TrialIndex
+    from labrun.labs.lab2.model.trial_index import TrialIndex
 
     if run.journal is None:
         return Explanation()
@@ -94,7 +94,7 @@ def _evidence(
     broken: Sequence[Broken],
     error: BaseException | None,
 ) -> Evidence:
-    from labwatch.views.trial_index import Evidence
+    from labrun.labs.lab2.model.trial_index import Evidence
 
     return Evidence(
         journal,
@@ -118,7 +118,7 @@ def _evidence(
 
 def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     """`trial` is a Trial of kvraft.config."""
-    from labwatch.views.trial_index import ServiceEvidence
+    from labrun.labs.lab2.model.trial_index import ServiceEvidence
 
     source = Source(files_of_service(service)[:MAX_FILES])
     evidence = ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)

@@ -6,7 +6,7 @@ import ast
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 from labwatch.source.lines import Line, Source
 from labwatch.state.instrument import CHANGING_METHODS
 

@@ -6,10 +6,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import islice, zip_longest
 
+from labrun.labs.lab2.model.trial_index import Call
 from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex
 from labwatch.state.recording import Decision, Origin, Owner
-from labwatch.views.trial_index import Call
 
 IDLE_TIME = 1.0  # s before the failure, in which the lab has counted the RPCs of an idle cluster
 MAX_PAUSE = 0.05  # s between the end of a wait and the RPC that it has led to

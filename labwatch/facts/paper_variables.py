@@ -14,7 +14,7 @@ from typing import Literal
 
 from labwatch.facts.code import Variable
 from labwatch.facts.state_index import StateIndex, Step, is_opaque, variable_of
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Key, Object, Opaque
 

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
+from labrun.labs.lab2.model.trial_index import Call, TrialIndex
 from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
 from labwatch.facts.fact import Fact, describe_change, describe_place
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
-from labwatch.views.trial_index import Call, TrialIndex
 
 MAX_STEP = 0.005  # s between two changes of a Step
 MAX_VALUES = 3  # fields that are shown with a decision

@@ -16,7 +16,7 @@ Guarantees:
 - A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
   and the check that failed. Without either, it shows the whole trial.
 
-labwatch.views.server_roles explains how roles and terms are found. The page consists of picture.html, picture.css,
+`server_roles` explains how roles and terms are found. The page consists of picture.html, picture.css,
 loader.js and the SCRIPTS, which are joined and compressed. There is no build step.
 """
 

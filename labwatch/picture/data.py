@@ -3,7 +3,7 @@
 `Trial` reads the lines of a journal file (schema: labwatch.journal). It ignores unknown and invalid lines, because a
 submission may have written the file. Times are converted to whole microseconds.
 
-The roles and terms of servers come from labwatch.views.server_roles. An instance that has crashed no longer changes
+The roles and terms of servers come from `server_roles`. An instance that has crashed no longer changes
 them.
 """
 
@@ -16,11 +16,11 @@ from typing import Annotated, Any, Final, Literal, TypeVar
 
 import msgspec
 
+from labrun.labs.lab2.model.message_fields import field_of, kind_of, may_be_prevote, number_of
+from labrun.labs.lab2.model.message_text import describe_reply, describe_request
+from labrun.labs.lab2.model.server_roles import ServerRoles
 from labwatch.journal import shorten
-from labwatch.message_fields import field_of, kind_of, may_be_prevote, number_of
 from labwatch.picture.log_layout import Accepted
-from labwatch.views.message_text import describe_reply, describe_request
-from labwatch.views.server_roles import ServerRoles
 
 Kind = Literal["vote", "entries", "heartbeat", "snapshot", "other"]
 

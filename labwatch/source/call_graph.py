@@ -12,7 +12,7 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.lines import Line, Source
 

@@ -10,7 +10,7 @@ import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 from labwatch.source.lines import Line, Source
 
 

@@ -14,7 +14,7 @@ import ast
 import re
 from collections.abc import Iterable
 
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 from labwatch.source.call_graph import CallGraph
 from labwatch.source.lines import Line
 

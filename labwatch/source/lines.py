@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from labwatch.message_fields import plainly
+from labwatch.messages import plainly
 
 
 class Line(NamedTuple):

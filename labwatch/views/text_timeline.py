@@ -21,8 +21,8 @@ are commands that are applied one after another. Lines that the solution printed
 failure, broken rules of the paper and races span all columns. A check that takes time has a row where it begins, and
 one for each new reason to try again. A change of a field (`--watch`) has a row with its line.
 
-Fields of messages are recognised by their names (labwatch.message_fields). Messages of other methods
-are shown unchanged. labwatch.views.server_roles explains how roles are found. If the columns would have fewer than
+Fields of messages are recognised by their names (`message_fields`). Messages of other methods
+are shown unchanged. `server_roles` explains how roles are found. If the columns would have fewer than
 NARROW characters, each server has only its bar, and the text is at the right.
 
 Text of a submission is shortened and escaped.
@@ -41,13 +41,14 @@ from typing import Any
 import msgspec
 
 import labgob
+from labrun.labs.lab2.model.message_fields import Message, field_of, kind_of, may_be_prevote
+from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request
+from labrun.labs.lab2.model.server_roles import ServerRoles
+from labrun.labs.lab2.model.trial_index import Call, Evidence, TrialIndex
 from labwatch import journal as j
-from labwatch.message_fields import Message, field_of, kind_of, may_be_prevote, unsent
+from labwatch.messages import unsent
 from labwatch.source.lines import Source
 from labwatch.state.recording import Change
-from labwatch.views.message_text import describe_log_end, describe_reply, describe_request
-from labwatch.views.server_roles import ServerRoles
-from labwatch.views.trial_index import Call, Evidence, TrialIndex
 from labwatch.views.watched_fields import describe_change
 
 NARROW = 20  # the minimum width of a column in characters

@@ -13,7 +13,7 @@ import pytest
 
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.message_schema import declare, stand_in
-from labwatch.message_fields import Fields
+from labrun.labs.lab2.model.message_fields import Fields
 
 
 class Colour(enum.Enum):

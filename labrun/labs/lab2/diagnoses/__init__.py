@@ -16,7 +16,7 @@ from __future__ import annotations
 from labrun.labs.lab2.diagnoses import leaders
 from labrun.labs.lab2.diagnoses.common import finish, first_message
 from labrun.labs.lab2.diagnoses.order import PITFALLS, likely_in_lab_2
-from labwatch.views.trial_index import Evidence, TrialIndex
+from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 
 MAX_CAUSES = 3
 

@@ -19,9 +19,9 @@ from labrun.labs.lab2.diagnoses.common import (
     named,
     where,
 )
+from labrun.labs.lab2.model.trial_index import Call, Server, TrialIndex
 from labwatch import journal as j
 from labwatch.source.lines import Line
-from labwatch.views.trial_index import Call, Server, TrialIndex
 
 
 def nothing_applied(trial: TrialIndex) -> Iterator[str]:

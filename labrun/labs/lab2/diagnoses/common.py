@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from labrpc.harness.differences import short_repr
+from labrun.labs.lab2.model.trial_index import Call
 from labwatch import journal as j
-from labwatch.views.trial_index import Call
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, GUESS, REACTION_TIME, answered_at, at, named, where
 from labrun.labs.lab2.diagnoses.leaders import intervals
+from labrun.labs.lab2.model.trial_index import Call, TrialIndex
 from labwatch.source import code_patterns
 from labwatch.source.code_places import describe
-from labwatch.views.trial_index import Call, TrialIndex
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
 SLOW_START = 0.1  # s from the start of an election to its first request

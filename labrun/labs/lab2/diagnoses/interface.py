@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrun.labs.lab2.diagnoses.common import answered_at, at, where
-from labwatch.message_fields import FIGURE, SPELT
+from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns
-from labwatch.views.trial_index import TrialIndex
 
 
 def wrong_return_value(trial: TrialIndex) -> Iterator[str]:

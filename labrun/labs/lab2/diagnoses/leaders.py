@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, at, by_link
+from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch import journal as j
-from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 
 def no_heartbeats(trial: TrialIndex) -> Iterator[str]:

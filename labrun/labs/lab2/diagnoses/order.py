@@ -17,7 +17,7 @@ from labrun.labs.lab2.diagnoses import (
     threads,
 )
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME, first_message
-from labwatch.views.trial_index import TrialIndex
+from labrun.labs.lab2.model.trial_index import TrialIndex
 
 Diagnoses = tuple[Callable[[TrialIndex], Iterator[str]], ...]
 

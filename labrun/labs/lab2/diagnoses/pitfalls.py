@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, at, named
 from labrun.labs.lab2.diagnoses.leaders import intervals
-from labwatch.message_fields import kind_of
+from labrun.labs.lab2.model.message_fields import kind_of
+from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch.source import code_patterns
-from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 MIN_LONG_WAIT = 5.0  # s
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labrun.labs.lab2.diagnoses.common import GUESS
+from labrun.labs.lab2.model.trial_index import HANDLERS, TrialIndex
 from labwatch.source.code_places import describe, distinct
 from labwatch.source.lines import Line
-from labwatch.views.trial_index import HANDLERS, TrialIndex
 
 MAX_FUNCTIONS = 4  # more of them would point nowhere
 

@@ -13,9 +13,9 @@ from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
 from labrun.labs.lab2.diagnoses.interface import wrong_first_index
 from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
+from labrun.labs.lab2.model.trial_index import Call, TrialIndex
 from labwatch import journal as j
 from labwatch.source import code_patterns
-from labwatch.views.trial_index import Call, TrialIndex
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
 SMALL_STEP = 10  # entries

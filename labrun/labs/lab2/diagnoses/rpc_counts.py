@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import at, by_link, named
+from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch.source.code_places import describe
-from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
 

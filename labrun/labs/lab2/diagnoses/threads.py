@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from labrun.labs.lab2.diagnoses.common import GUESS, REACTION_TIME, at
 from labrun.labs.lab2.diagnoses.leaders import intervals
+from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch.source import code_patterns
-from labwatch.views.trial_index import HANDLERS, Call, TrialIndex
 
 SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on

@@ -7,6 +7,7 @@ from itertools import islice
 
 from labrun.labs.lab2.facts.applying import put_of
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
+from labrun.labs.lab2.model.trial_index import Call
 from labwatch import journal as j
 from labwatch.facts.code import Variable
 from labwatch.facts.fact import Fact
@@ -14,7 +15,6 @@ from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, is_constant, variable_of
 from labwatch.finding import Broken
 from labwatch.state.recording import Change, Owner
-from labwatch.views.trial_index import Call
 
 SUBJECTS: dict[str, tuple[Name, ...]] = {
     "two votes": ("vote",),

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from itertools import islice
 
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
+from labrun.labs.lab2.model.trial_index import Call
 from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
-from labwatch.views.trial_index import Call
 
 LAST_PHASE = 1.5  # s before the failure, in which the stages are examined
 SETTLING_TIME = 0.3  # s that a stage may take

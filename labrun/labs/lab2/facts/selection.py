@@ -9,13 +9,13 @@ from labrun.labs.lab2.facts.applying import different_commands, rejected_message
 from labrun.labs.lab2.facts.broken_rules import changes_behind_rule
 from labrun.labs.lab2.facts.lost_state import Variables, lost_in_restart, removed_entries, shared_objects
 from labrun.labs.lab2.facts.progress import Progress, log_not_trimmed
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.facts.exceptions import state_at_exception
 from labwatch.facts.excess import expired_wait, frequent_rpcs
 from labwatch.facts.fact import Fact, as_lines
 from labwatch.facts.paper_variables import find_variables
 from labwatch.facts.state_index import StateIndex
 from labwatch.state.recording import Recording
-from labwatch.views.trial_index import TrialIndex
 
 RPC_COUNTS = ("RPCs for election", "RPCs for entries", "RPCs while idle", "RPC bytes")
 WITHOUT_STATE = ("too slow", "snapshot too large")

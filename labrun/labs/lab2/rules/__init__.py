@@ -20,8 +20,8 @@ Where this conflicts with finding more mistakes, the monitor finds fewer. In par
 - A solution may use a name of the paper for something else. Rules that need this field apply only if the first messages
   show that it has the paper's meaning.
 
-**Names.** Methods and fields are recognised by their names (labwatch.message_fields) or by their values
-(labwatch.recognition). If a field of the paper stays unknown or has another type, the rules that need it are not
+**Names.** Methods and fields are recognised by their names (`message_fields`) or by their values
+(`recognition`). If a field of the paper stays unknown or has another type, the rules that need it are not
 checked. If RequestVote's args have a field that may be a PreVote flag, no rule about RequestVote is checked.
 
 **Indices.** The rules about logs apply only to solutions that number entries as the lab does: the leader sends each
@@ -46,12 +46,12 @@ Each message ends with the rule's place in the paper. "Figure 2, RequestVote, ru
 receiver of RequestVote.
 """
 
+from labrun.labs.lab2.model.cluster import PAPER_KINDS
+from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
 from labrun.labs.lab2.rules.findings import EXTENDED_RULES
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
 from labwatch.finding import Broken
-from labwatch.message_fields import UNUSED_FIELDS
-from labwatch.raft_rules.cluster import PAPER_KINDS
 
 __all__ = ["EXTENDED_RULES", "MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]

@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import time_of
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Call, Cluster
 
 MAX_REFUSALS = 3  # of acknowledged entries, within more than REACTION_TIME
 

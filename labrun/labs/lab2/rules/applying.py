@@ -6,12 +6,12 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Call, Cluster
 
 MAX_APPLY_TIME = 1.0  # s in which a follower puts something on applyCh if it has a snapshot to put there
 

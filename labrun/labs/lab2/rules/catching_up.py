@@ -10,13 +10,13 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
+from labrun.labs.lab2.model.cluster import Call, Cluster, Leader
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.applying import Applying
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, MAX_ROUND
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Call, Cluster, Leader
 
 MAX_HEARTBEATS = 5  # in a row, which a follower answers while it is behind
 MAX_IDLE_TIME = 1.0  # s from the first of them to the last; twice as much on real threads

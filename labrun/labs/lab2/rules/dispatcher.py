@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from labrun.labs.lab2.model.cluster import PAPER_KINDS, Call, Cluster, Leader
+from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
 from labrun.labs.lab2.rules.acknowledged import Acknowledged
 from labrun.labs.lab2.rules.applying import Applying
 from labrun.labs.lab2.rules.catching_up import CatchingUp
@@ -20,8 +22,6 @@ from labrun.labs.lab2.rules.timers import Timers
 from labrun.labs.lab2.rules.traffic import Traffic
 from labwatch import journal as j
 from labwatch.finding import Broken
-from labwatch.message_fields import Fields, Message, Vocabulary
-from labwatch.raft_rules.cluster import PAPER_KINDS, Call, Cluster, Leader
 
 RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
 """The rules that assume that a plain success acknowledges the entries of its request."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Call, Cluster
 
 
 class Elections:

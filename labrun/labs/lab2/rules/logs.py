@@ -8,10 +8,10 @@ from typing import Any
 
 import msgspec
 
+from labrun.labs.lab2.model.cluster import Cluster, Entry, Leader
+from labrun.labs.lab2.model.message_fields import Fields, Message
 from labrun.labs.lab2.rules.findings import Findings, short, time_of
 from labwatch import journal as j
-from labwatch.message_fields import Fields, Message
-from labwatch.raft_rules.cluster import Cluster, Entry, Leader
 
 
 class Logs:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from labrpc import Request
+from labrun.labs.lab2.model.message_fields import SPELT, Fields, Vocabulary, is_prevote
 from labrun.labs.lab2.rules.findings import Findings
-from labwatch.message_fields import SPELT, Fields, Vocabulary, is_prevote
 
 MAX_NAME = 60  # characters of a method in a message
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from labrun.labs.lab2.model.cluster import Cluster, Leader
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.logs import Logs
 from labwatch import journal as j
-from labwatch.raft_rules.cluster import Cluster, Leader
 
 
 class Storage:

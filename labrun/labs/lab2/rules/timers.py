@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME
 from labrun.labs.lab2.rules.random_timeouts import Timeouts, check_timeouts
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Call, Cluster
 
 MIN_TIMEOUT = 0.14  # s; no election timeout is shorter
 MAX_DECISION_TIME = 0.03  # s from a timeout to its election, in which a vote may still be granted

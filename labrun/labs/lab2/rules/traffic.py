@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from typing import Any
 
+from labrun.labs.lab2.model.cluster import Leader
+from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings, time_of
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
-from labwatch.message_fields import Message
-from labwatch.raft_rules.cluster import Leader
 
 MAX_HEARTBEATS = 14  # to one peer in a second. The lab allows about ten.
 

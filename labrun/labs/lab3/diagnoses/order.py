@@ -9,9 +9,9 @@ from __future__ import annotations
 from labrun.labs.lab2.diagnoses import applying, elections, interface, leaders, persistence, replication, rules
 from labrun.labs.lab2.diagnoses import order as lab2
 from labrun.labs.lab2.diagnoses.common import first_message
+from labrun.labs.lab2.model.trial_index import ServiceEvidence, TrialIndex
 from labrun.labs.lab3.diagnoses import service_progress, service_results
-from labwatch.views.service_index import ServiceIndex
-from labwatch.views.trial_index import ServiceEvidence, TrialIndex
+from labrun.labs.lab3.service_index import ServiceIndex
 
 RAFT_FAULTS: lab2.Diagnoses = (
     replication.next_index_below_1,

@@ -10,7 +10,7 @@ from typing import Any
 from kvraft._harness.operation import Operation
 from labrun.labs.lab2.diagnoses.common import describe_fields
 from labrun.labs.lab2.diagnoses.pointers import see
-from labwatch.views.service_index import ServiceIndex, fields_of
+from labrun.labs.lab3.service_index import ServiceIndex, fields_of
 
 KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
 

@@ -15,11 +15,11 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.threads import ThreadFacts
 from labrun.labs.lab2.diagnoses.common import GUESS, at, describe_fields, named, where
 from labrun.labs.lab2.diagnoses.pointers import see, way_to_call
+from labrun.labs.lab2.model.trial_index import TrialIndex
+from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import code_patterns
 from labwatch.source.code_places import describe
 from labwatch.source.lines import Line
-from labwatch.views.service_index import Entry, ServiceIndex, fields_of
-from labwatch.views.trial_index import TrialIndex
 
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 LONG = 3.0  # s that an operation does not need while all servers are connected

@@ -13,8 +13,8 @@ from labrpc.harness.differences import short_repr
 from labrun.labs.lab2.diagnoses.common import GUESS, at, describe_fields
 from labrun.labs.lab2.diagnoses.pointers import see
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
+from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source.lines import Line
-from labwatch.views.service_index import Entry, ServiceIndex, fields_of
 
 
 def answered_in_minority(service: ServiceIndex) -> Iterator[str]:

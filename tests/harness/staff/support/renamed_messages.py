@@ -12,7 +12,7 @@ import msgspec
 
 import labgob
 from labwatch import journal as j
-from labwatch.message_fields import unsent
+from labwatch.messages import unsent
 
 PAPER = {
     "RequestVote": "Term CandidateId LastLogIndex LastLogTerm",

@@ -24,10 +24,10 @@ from labrun.labs.lab2.diagnoses.replication import (
     majority_not_committed,
     next_index_below_1,
 )
+from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labrun.watchers.standstills import is_standstill
 from labwatch import Broken
 from labwatch.source.lines import Complaint, Line, Source
-from labwatch.views.trial_index import Evidence, TrialIndex
 from raft.api import ApplyMsg
 from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import observe_trial

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from labrun.labs.lab2.diagnoses.rules import broken_rule
+from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labrun.labs.lab2.rules import EXTENDED_RULES
 from labwatch import Monitor
 from labwatch.source.lines import Source
-from labwatch.views.trial_index import Evidence, TrialIndex
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
 from staff.support.renamed_messages import Naming

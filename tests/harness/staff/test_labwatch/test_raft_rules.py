@@ -14,10 +14,10 @@ import labgob
 from conftest import VARIANT
 from labrpc import Request
 from labrun.isolated.protocol.message_schema import declare, stand_in
+from labrun.labs.lab2.model.message_fields import Fields
 from labrun.labs.lab2.rules import REACTION_TIME
 from labwatch import Monitor
 from labwatch.journal import Delivered
-from labwatch.message_fields import Fields
 from raft.api import ApplyMsg
 from raft.raft import (
     AppendEntriesArgs,

@@ -11,10 +11,10 @@ import msgspec
 import pytest
 
 from labrpc import Request
+from labrun.labs.lab2.model.message_fields import Fields, kind_of, likely_kind
+from labrun.labs.lab2.model.recognition import recognise
 from labwatch import Monitor
 from labwatch import journal as j
-from labwatch.message_fields import Fields, kind_of, likely_kind
-from labwatch.recognition import recognise
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
 from staff.support.paths import SOLUTIONS
 from staff.support.renamed_messages import PAPER, Naming

@@ -24,9 +24,9 @@ from typing import Any
 import msgspec
 
 import labgob
+from labrun.labs.lab2.model.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
+from labrun.labs.lab2.model.message_fields.fields import Key
 from labwatch import journal as j
-from labwatch.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
-from labwatch.message_fields.fields import Key
 
 MAX_CANDIDATES = 12  # unknown fields in a class. The search takes quadratic time
 MAX_SEND_TIME = 0.05  # s from the beginning of a term to its first RequestVote

@@ -1,14 +1,15 @@
 """Describe requests and replies in a few words, for columns and pictures.
 
 A message is a dict of its decoded fields, including the zero values that were not sent. Any other value counts as a
-message without fields. labwatch.message_fields says by which names the paper's fields are recognised.
+message without fields. labrun.labs.lab2.model.message_fields says by which names the paper's fields are recognised.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from labwatch.message_fields import field_of, kind_of, number_of, shown_length
+from labrun.labs.lab2.model.message_fields import field_of, kind_of, number_of
+from labwatch.messages import shown_length
 
 
 def describe_request(method: str, args: Any) -> str:

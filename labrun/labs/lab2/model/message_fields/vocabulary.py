@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from labrpc import Request
-from labwatch.message_fields.fields import Fields, Key, Meaning
-from labwatch.message_fields.names import METHODS, is_prevote, kind_of, meaning_of, words_of
+from labrun.labs.lab2.model.message_fields.fields import Fields, Key, Meaning
+from labrun.labs.lab2.model.message_fields.names import METHODS, is_prevote, kind_of, meaning_of, words_of
 
 
 @dataclass
@@ -23,7 +23,7 @@ class Recognised:
 
 
 class Vocabulary:
-    """Finds kinds and fields by their names, and by `recognised`, which is the result of labwatch.recognition."""
+    """Finds kinds and fields by their names, and by `recognised`, which is the result of `recognition`."""
 
     def __init__(self, recognised: Mapping[str, Recognised] | None = None, meaning: Meaning = meaning_of) -> None:
         self.recognised = recognised or {}  # by method

@@ -6,7 +6,7 @@
 - unknown: no such event since its start, or since a reply told a leader or candidate of a newer term.
 
 A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so. Fields are
-found by their names (labwatch.message_fields). RequestVote with other fields may be a PreVote, so it
+found by their names (labrun.labs.lab2.model.message_fields). RequestVote with other fields may be a PreVote, so it
 does not make its sender a candidate.
 """
 
@@ -15,7 +15,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from labwatch.message_fields import field_of, may_be_prevote, number_of
+from labrun.labs.lab2.model.message_fields import field_of, may_be_prevote, number_of
 
 Role = Literal["unknown", "follower", "candidate", "leader"]
 

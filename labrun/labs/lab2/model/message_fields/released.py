@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from labwatch.message_fields.names import FIGURE, METHODS, plainly
+from labrun.labs.lab2.model.message_fields.names import FIGURE, METHODS
+from labwatch.messages import plainly
 
 ALIASES = {
     "term": "currentterm",

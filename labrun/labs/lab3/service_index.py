@@ -21,10 +21,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import labgob
+from labrun.labs.lab2.model.trial_index import ServiceEvidence, TrialIndex
 from labwatch import journal as j
 from labwatch.source.lines import Line
 from labwatch.source.service_places import ServicePlaces
-from labwatch.views.trial_index import ServiceEvidence, TrialIndex
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall

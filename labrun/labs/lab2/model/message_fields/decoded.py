@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
-from labwatch.message_fields.names import FIGURE, meaning_of
+from labrun.labs.lab2.model.message_fields.names import FIGURE, meaning_of
 
 
 def field_of(message: Any, name: str, default: Any = None) -> Any:
@@ -27,11 +26,3 @@ def may_be_prevote(args: Any) -> bool:
     if not isinstance(args, dict):
         return True
     return any(value and meaning_of(name) not in FIGURE["vote"] for name, value in args.items())
-
-
-def shown_length(values: Sequence[Any]) -> int:
-    """Return the length that a list had before the journal shortened it."""
-    last = values[-1] if values else None
-    if type(last) is str and last.startswith("... of ") and last[7:].isdigit():
-        return int(last[7:])
-    return len(values)

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from labrun.labs.lab2.model.message_fields import METHODS, Fields, Message
 from labwatch import journal as j
-from labwatch.message_fields import METHODS, Fields, Message
 
 PAPER_KINDS = frozenset(METHODS.values())  # the kinds of messages in the paper
 

@@ -11,6 +11,8 @@ from __future__ import annotations
 import functools
 import re
 
+from labwatch.messages import plainly
+
 FIGURE = {
     "vote": ("term", "candidateid", "lastlogindex", "lastlogterm"),
     "vote reply": ("term", "votegranted"),
@@ -80,12 +82,6 @@ _SENDERS = {
     "": ("candidate", "voter", "leader", "follower"),
 }
 """The words that may stand beside "term". LeaderTerm in a reply, for example, may repeat the request's term."""
-
-
-@functools.lru_cache(maxsize=256)  # columns and pictures look for fields in every log entry of every message
-def plainly(name: str) -> str:
-    """A name without case and underscores, for comparisons."""
-    return name.replace("_", "").lower()
 
 
 @functools.lru_cache(maxsize=256)

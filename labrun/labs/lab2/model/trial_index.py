@@ -2,7 +2,7 @@
 
     trial = TrialIndex(Evidence(journal, source, ...))
 
-A value is None if the message has no such field (labwatch.message_fields knows the accepted names), or if the reply
+A value is None if the message has no such field (`message_fields` knows the accepted names), or if the reply
 never arrived. If the journal has dropped events, the index lacks them.
 """
 
@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from labrpc import Loss
+from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
+from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
 from labwatch.finding import Broken
-from labwatch.message_fields import Fields, Message, Vocabulary
-from labwatch.recognition import recognise
 from labwatch.source.code_places import Places
 from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import functools
 import typing
 from collections import defaultdict
@@ -14,7 +13,8 @@ from typing import Any
 import msgspec
 
 import labgob
-from labwatch.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of, plainly
+from labrun.labs.lab2.model.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of
+from labwatch.messages import plainly, sent_fields
 
 MAX_CACHED = 200  # decoded messages of a class
 
@@ -64,7 +64,7 @@ class Fields:
         self._figure = kind
         self.entry: Fields | None = None  # the fields of log entries
         self.defaults: dict[Key, Any] = {
-            f.name: f.default if issubclass(type(f.default), _COMPARABLE) else None for f in _fields(cls)
+            f.name: f.default if issubclass(type(f.default), _COMPARABLE) else None for f in sent_fields(cls)
         }
         # By name in FIGURE:
         self.keys = _named({str(key): meaning(str(key), kind) for key in self.defaults}, kind)
@@ -157,23 +157,6 @@ def _named(meanings: dict[str, str], kind: str) -> dict[str, Key]:
     if kind == "append" and any(plainly(name).endswith("term") for name in unknown):
         found.pop("term", None)  # one of the two terms may be an entry's
     return found
-
-
-def unsent(cls: type) -> dict[str, Any]:
-    """The fields of a message that are not sent while they hold their zero value, with that value as in JSON."""
-    empty: dict[Any, Any] = {list: [], tuple: [], set: [], frozenset: [], dict: {}, bytes: ""}  # as JSON
-    found: dict[str, Any] = {}
-    for f in _fields(cls):
-        if f.default_factory in empty:
-            found[f.name] = empty[f.default_factory]
-        elif type(f.default) in (bool, int, float, str, type(None), bytes, tuple, frozenset) and not f.default:
-            found[f.name] = empty.get(type(f.default), f.default)
-    return found
-
-
-def _fields(cls: type) -> list[dataclasses.Field[Any]]:
-    """The fields of a message that are sent."""
-    return [f for f in dataclasses.fields(cls) if not f.name.startswith("_")] if dataclasses.is_dataclass(cls) else []
 
 
 def _class_of_entries(cls: type, name: str) -> type | None:

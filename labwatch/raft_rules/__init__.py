@@ -1,1 +1,0 @@
-"""What the rules of Raft know about a trial."""
