@@ -1,1 +1,62 @@
-"""The labs, as the machinery sees them: one folder for each lab."""
+"""The list of labs, and the lab and the part to which a test belongs.
+
+A lab has two places: its package for students, and its folder here. All other code learns of it from its `Lab` record.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from pathlib import Path
+
+from labrun.labs import lab2, lab3
+from labrun.labs.own import own_lab_around
+from labrun.labs.record import Lab
+
+LABS = (lab2.LAB, lab3.LAB)
+"""The labs of this project. A lab comes after those on which it builds."""
+
+DEFAULT_LAB = LABS[0]
+"""The lab that plain `pytest` runs, and the lab of a test that names no other."""
+
+PARTS = {part.name: part for lab in LABS for part in lab.parts}
+PIECES = tuple(lab.subject for lab in LABS)
+
+
+def lab_of_part(part: str) -> Lab:
+    """Return the lab of this project that has a part, or the default lab."""
+    return next((lab for lab in LABS if lab.part(part)), DEFAULT_LAB)
+
+
+def part_in_name(test: str) -> str:
+    """Return the part of this project's labs with which a test's name ends, or ""."""
+    return next((part for part in PARTS if test.endswith(part)), "")
+
+
+def part_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> str:
+    """Return the part of a test function with these markers, or "" if it has none. Raises LabError."""
+    own = own_lab_around(file)
+    names = [part.name for part in own.parts] if own else list(PARTS)
+    if marked := next((marker for marker in markers if marker in names), ""):
+        return marked
+    if own:
+        return next((part.name for part in own.parts if own.tests / part.file == file), "")
+    return part_in_name(test)
+
+
+def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
+    """Return the lab whose servers `make_config` creates for a test function with these markers. Raises LabError.
+
+    A course may give the name of a later lab's part to tests of its own that use the default lab's harness.
+    """
+    if own := own_lab_around(file):
+        return own
+    lab = lab_of_part(part_in_name(test) or part_of_test(file, test, markers))
+    if lab is not DEFAULT_LAB and uses_harness_of(DEFAULT_LAB, file) and not uses_harness_of(lab, file):
+        return DEFAULT_LAB
+    return lab
+
+
+def uses_harness_of(lab: Lab, file: Path) -> bool:
+    """Whether a file of tests certainly uses the harness of a lab."""
+    return bool(lab.sign_of_tests) and re.search(lab.sign_of_tests.encode(), file.read_bytes()) is not None

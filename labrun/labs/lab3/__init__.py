@@ -1,1 +1,38 @@
-"""All that the machinery knows about the key/value service."""
+"""Lab 3, a key/value service on Raft: its record, and beside this file all tools that know the service."""
+
+from labrun.home import HOME, TESTS
+from labrun.labs import lab2
+from labrun.labs.record import EntryPoint, File, Lab, Part, Piece
+
+SERVICE = Piece(
+    name="service",
+    option="--service",
+    help="for lab 3: your key/value service, a folder with server.py and client.py (default: the reference service). "
+    "It runs on the Raft that --raft names, or on the folder's own raft.py",
+    entry_points=(
+        EntryPoint("service", "StartKVServer", "servers, me, persister, maxraftstate"),
+        EntryPoint("clerk", "MakeClerk", "servers", module="client"),
+    ),
+    files=tuple(File(f"kvraft/{name}.py", f"kvraft/skeleton/{name}.py") for name in ("server", "client", "common")),
+    usual_files=("server.py", "kvraft/server.py"),
+    module="service",
+    package="kvraft",
+    aliases=("raft",),
+)
+
+LAB = Lab(
+    name="lab 3",
+    home=HOME,
+    tests=TESTS,
+    parts=(
+        Part("3A", "a key/value service", "test_3a.py", weight=4, saves_state=True),
+        Part("3B", "a key/value service with snapshots", "test_3b.py", weight=3, saves_state=True),
+    ),
+    pieces=(lab2.RAFT, SERVICE),
+    pages=("kvraft.md",),
+    package="kvraft",
+    harness="kvraft.config",
+    harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
+    sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
+    sign_of_package="def use_raft(",
+)

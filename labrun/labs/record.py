@@ -1,0 +1,106 @@
+"""The record that describes a lab to the code that runs, checks and grades its tests.
+
+The defaults know no protocol, so an instructor's own lab (labrun.labs.own) needs only its parts and its solution.
+Records contain only data, and refer to code with `Lazy`: pytest reads them in every project of its environment.
+"""
+
+from __future__ import annotations
+
+import pkgutil
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Generic, TypeVar, cast
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Lazy(Generic[T]):
+    """A reference to a class or function, which is imported when it is needed."""
+
+    name: str  # "module:attribute"
+
+    def load(self) -> T:
+        return cast(T, pkgutil.resolve_name(self.name))
+
+
+@dataclass(frozen=True)
+class Part:
+    """A part of a lab. Its name is the marker of its tests."""
+
+    name: str
+    subject: str
+    file: str  # with its tests, in Lab.tests
+    weight: int = 2  # its share of the time of --check
+    saves_state: bool = False  # whether servers must save their state before they answer
+
+
+@dataclass(frozen=True)
+class EntryPoint:
+    """A function of a solution with which the harness makes a server or a client."""
+
+    role: str  # the harness's word for what the function makes
+    name: str
+    parameters: str  # for messages
+    module: str = ""  # a module beside the piece's main file that may define it
+
+    def __str__(self) -> str:
+        return f"{self.name}({self.parameters})"
+
+
+@dataclass(frozen=True)
+class File:
+    """A file of a reference solution, and the skeleton that takes its place in a handout. Relative to Lab.home."""
+
+    reference: str
+    skeleton: str
+
+
+@dataclass(frozen=True)
+class Piece:
+    """Something that a student writes, and that an option selects. It has no absolute paths, so processes exchange it.
+
+    A piece of one file may have any name, and may be a package. A piece of several files keeps their names.
+    """
+
+    name: str  # for sentences: "your Raft"
+    option: str
+    help: str  # of the option
+    entry_points: tuple[EntryPoint, ...]
+    files: tuple[File, ...]  # the main file comes first
+    usual_files: tuple[str, ...]  # where the main file lies in a student's folder, in the order of preference
+    module: str = "solution"  # the name under which the main file is loaded
+    setting: str = ""  # the ini setting that may stand for the option
+    package: str = ""  # the lab's package that contains the reference
+    aliases: tuple[str, ...] = ()  # the lab's packages through which the piece may import its own modules
+    released_digests: frozenset[str] = frozenset()  # how the SHA-256 of the main file and its skeleton began
+
+    @property
+    def main_file(self) -> str:
+        return self.files[0].reference
+
+
+@dataclass(frozen=True, kw_only=True)
+class Lab:
+    """A lab: its parts, the pieces that students write, its harness, and the tools that know its protocol."""
+
+    name: str
+    home: Path  # the folder to which the files of its pieces are relative
+    tests: Path  # the folder with the files of its parts
+    parts: tuple[Part, ...]
+    pieces: tuple[Piece, ...]  # each builds on those before it; the last one is the lab's subject
+    pages: tuple[str, ...] = ()  # for students: pages of the manual, or for an instructor's lab files in `home`
+
+    package: str = ""  # for students, with the harness and the reference solution
+    harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
+    harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
+    sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
+    sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
+
+    @property
+    def subject(self) -> Piece:
+        """The piece that students write in this lab."""
+        return self.pieces[-1]
+
+    def part(self, name: str) -> Part | None:
+        return next((part for part in self.parts if part.name == name), None)
