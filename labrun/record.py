@@ -19,7 +19,6 @@ import pytest
 
 from labrun import released_names
 from labrun.parts import PART_PATTERN
-from labrun.sanitize import shown
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
@@ -189,6 +188,8 @@ _VERDICTS: dict[str, Cause] = {"Deadlock": "deadlock", "Spin": "spin", "Unsuppor
 
 def message_of(e: BaseException) -> str:
     """The lab's message, or the exception, as one sanitized line."""
+    from labrpc.harness.wording import shown  # not above: every project loads this module
+
     if isinstance(e, AssertionError) and hasattr(e, "message"):  # LabFailure, or a simulated world's copy of it
         return shown(str(e.message))
     try:
@@ -201,6 +202,8 @@ def message_of(e: BaseException) -> str:
 
 def facts_of(e: BaseException) -> str:
     """The whole text of an exception, sanitized."""
+    from labrpc.harness.wording import shown  # not above: every project loads this module
+
     try:
         return shown(str(e), MAX_FACTS)
     except Exception:  # the solution's own class may raise anything

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from labrpc.harness.wording import cut
 from labrun import released_names
 from labrun.record import SCHEMA, Kind, Record, to_line
 from labrun.version import digest_of, lab_version
@@ -106,14 +107,6 @@ class Report:
         path.parent.mkdir(exist_ok=True)
         path.write_text(cut("\n\n".join(parts), LONGEST_LOG), errors="replace")
         return name
-
-
-def cut(text: str, most: int) -> str:
-    """Remove the middle of a text that is longer than `most` characters."""
-    if len(text) <= most:
-        return text
-    half = most // 2
-    return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
 
 
 if not TYPE_CHECKING:  # mypy would accept any name

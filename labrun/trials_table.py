@@ -5,6 +5,7 @@ from __future__ import annotations
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 
+from labrpc.harness.wording import counted, shown_seeds
 from labrun.record import Kind, Record, without_numbers
 
 LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
@@ -88,15 +89,3 @@ def repeat_lines(records: Sequence[Record]) -> list[str]:
         trials = counted(len(records), "trial")
         lines.append(f"the machine was too busy to judge {unjudged} of {trials}: {LOAD_REMEDY}")
     return lines
-
-
-def counted(number: int, noun: str) -> str:
-    """Such as "1 trial" or "20 trials"."""
-    return f"{number} {noun}{'s' * (number != 1)}"
-
-
-def shown_seeds(seeds: Iterable[int]) -> str:
-    """Such as "seed 5" or "seeds 5, 7". Of more than ten seeds, list the lowest ones and add "..."."""
-    in_order = sorted(seeds)
-    numbers = ", ".join(map(str, in_order[:10])) + ", ..." * (len(in_order) > 10)
-    return f"seed{'s' * (len(in_order) != 1)} {numbers}"

@@ -38,11 +38,12 @@ from collections.abc import Collection
 from typing import Any, Self
 
 from labrpc.harness.check_events import Check
-from labrpc.harness.differences import describe_command, describe_commands, short_repr
+from labrpc.harness.differences import describe_command, describe_commands
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import Observer
 from labrpc.harness.trial import BaseTrial, Figures
+from labrpc.harness.wording import counted, short_repr
 from raft._harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, Cluster
 from raft._harness.observed_raft import check_methods
 from raft._harness.services import equal
@@ -296,7 +297,7 @@ class Config(Cluster):
         """Return how many servers have applied `index`, and the command there. Disconnected servers count, too."""
         with self._checks.step(f"nCommitted({index})") as check:
             count, command = self._count_applied(index)
-            check.result = f"applied by {_servers(count)}"
+            check.result = f"applied by {counted(count, 'server')}"
             return count, command
 
     def _count_applied(self, index: int) -> tuple[int, Any]:
@@ -330,8 +331,8 @@ class Config(Cluster):
             count, command = self._count_applied(index)
             if count < n:
                 self.fail(f"only {count} decided for index {index}; wanted {n}", self._applied_facts(index))
-            self._note(f"wait: index {index}, applied by {_servers(count)}")
-            check.result = f"applied by {_servers(count)}"
+            self._note(f"wait: index {index}, applied by {counted(count, 'server')}")
+            check.result = f"applied by {counted(count, 'server')}"
             return command
 
     def one(self, cmd: Any, expectedServers: int, retry: bool) -> int:
@@ -367,7 +368,7 @@ class Config(Cluster):
             while time.monotonic() - accepted_at < 2:
                 count, command = self._count_applied(index)
                 if count > 0 and count >= expectedServers and equal(command, cmd):
-                    check.result = f"index {index}, applied by {_servers(count)}"
+                    check.result = f"index {index}, applied by {counted(count, 'server')}"
                     self._note(f"one({describe_command(cmd)}): {check.result}", "agreement")
                     return index
                 self.sleep(0.02)
@@ -425,7 +426,3 @@ class Config(Cluster):
         )
         self._trial.figures = self._trial.figures or figures
         return figures
-
-
-def _servers(count: int) -> str:
-    return "1 server" if count == 1 else f"{count} servers"

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal
 
-MAX_TEXT = 60  # characters of a value in a message
+from labrpc.harness.wording import short_end
 
 
 @dataclass
@@ -23,7 +23,7 @@ class Operation:
 
     def __str__(self) -> str:
         name = f"client {self.client}'s {self.kind}({self.key!r}"
-        text = f"{name}) -> {_short(self.value)}" if self.kind == "Get" else f"{name}, {_short(self.value)})"
+        text = f"{name}) -> {short_end(self.value)}" if self.kind == "Get" else f"{name}, {short_end(self.value)})"
         if self.returned == math.inf:
             return f"{name + ')' if self.kind == 'Get' else text} (called at {self.called:.3f} s)"
         return f"{text} ({self.called:.3f} to {self.returned:.3f} s)"
@@ -36,8 +36,3 @@ def by_key(history: Iterable[Operation]) -> dict[str, list[Operation]]:
         if operation.kind != "Get" or operation.returned < math.inf:
             found.setdefault(operation.key, []).append(operation)
     return found
-
-
-def _short(value: str) -> str:
-    """Return the repr of a value. Of a long value, show only the end, because the last appends say most."""
-    return repr(value) if len(value) <= MAX_TEXT else f"...{value[-MAX_TEXT:]!r} of {len(value)} characters"

@@ -41,11 +41,11 @@ from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
 from labgrade.worker.run_folder import Stage
+from labrpc.harness.wording import counted
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
 from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES, part_of
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
-from labrun.trials_table import counted
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)

@@ -6,7 +6,6 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.wording import listed, shown
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import Status
 from labgrade.store.grades_folder import read_grading, read_submissions
@@ -16,6 +15,7 @@ from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import listed, one_line
 
 
 def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
@@ -27,7 +27,7 @@ def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
     if name not in known:
         name = find(text, known.values(), match(known.values(), roster))
     if name not in known:
-        raise GradingError(f"there is no submission {shown(text)} in {out}; there are {listed(list(known))}")
+        raise GradingError(f"there is no submission {one_line(text)} in {out}; there are {listed(list(known))}")
     return known[name]
 
 
@@ -68,7 +68,7 @@ def assign(out: Path, name: str, student: str) -> None:
     senders = _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)})
     stored = read_submissions(out)
     if not senders.items() <= {decided for other in stored.values() for decided in other.decisions.senders}:
-        print(f"{listed(list(senders))} is from the user {shown(min(senders.values()))} from now on")
+        print(f"{listed(list(senders))} is from the user {one_line(min(senders.values()))} from now on")
         # An earlier decision about a file stays with the submission to which the file belonged then
         others = [x for x in stored.values() if x.name != s.name and senders.keys() & dict(x.decisions.senders)]
         changed = [s.deciding(assigned=""), *others]
@@ -77,13 +77,13 @@ def assign(out: Path, name: str, student: str) -> None:
     read = NameReader(roster, stored.values())
     for file in read.unclear_files(s):
         if all(reading.platform for reading in read.remaining(file)):
-            raise GradingError(f"{shown(file)} is from the user {choices(read.remaining(file))}: write one of these")
+            raise GradingError(f"{one_line(file)} is from the user {choices(read.remaining(file))}: write one of these")
     if not roster:
         raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
     found = {x.who: x.label_with_row for x in called}
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
-        raise GradingError(f"{shown(student)} fits {who}: write the student's whole ID, e-mail address or name")
+        raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
     print(f"{s.name} is from {found.popitem()[1]} from now on")
     return_class(out, roster, [s.deciding(assigned=student)])
 

@@ -13,7 +13,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from labgrade.base.policy import Grading
-from labgrade.base.wording import shown_path
 from labgrade.platforms.common import HandedInFile
 from labgrade.results.changes import read_scores
 from labgrade.results.grades import read_grades
@@ -40,6 +39,7 @@ from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.submission import Submission, unexamined
+from labrpc.harness.wording import shown_path
 
 
 def grade_class(

@@ -13,7 +13,8 @@ from labgrade.store.graded_class import peek_at_class
 from labgrade.store.grades_folder import read_settings
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import Run
-from labrun.trials_table import counted, table
+from labrpc.harness.wording import counted
+from labrun.trials_table import table
 
 
 def status(out: Path) -> list[str]:

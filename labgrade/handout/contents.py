@@ -29,8 +29,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
 from labgrade.base.policy import Grading, in_words, parts_in_words, parts_of
 from labgrade.base.scratch import replace_file, scratch_folder
-from labgrade.base.wording import listed
 from labgrade.handout.handout_pages import for_handout
+from labrpc.harness.wording import listed
 from labrun import HOME, PACKAGES, TESTS
 from labrun.lab_files import MANIFEST, RAFT_FILE, SOLUTIONS
 from labrun.parts import ALL_PARTS, PARTS, file_of_part, is_service_test

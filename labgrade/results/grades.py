@@ -22,17 +22,16 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.base.wording import listed, shown_path
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Key, Stage
+from labrpc.harness.wording import counted, listed, shown, shown_path
 from labrun.parts import part_of
 from labrun.record import Cause, Record, without_numbers
-from labrun.sanitize import shown
 from labrun.scoring import cost_of_hunt
-from labrun.trials_table import counted, grouped
+from labrun.trials_table import grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
 MAX_WARNING = 200  # characters

@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.base.wording import listed
 from labgrade.results.grades import (
     Failure,
     Grade,
@@ -23,7 +22,8 @@ from labgrade.results.grades import (
 )
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Roster, Student
-from labrun.trials_table import counted, shown_seeds, table
+from labrpc.harness.wording import counted, listed, shown_seeds
+from labrun.trials_table import table
 
 MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table

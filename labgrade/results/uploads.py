@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labgrade.base.policy import Grading
-from labgrade.base.wording import listed, shown_path
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
@@ -25,7 +24,7 @@ from labgrade.students.roster import Roster, Student
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrun.trials_table import counted
+from labrpc.harness.wording import counted, listed, shown_path
 
 
 @dataclass(frozen=True)

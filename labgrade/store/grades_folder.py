@@ -23,7 +23,6 @@ import msgspec
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file
-from labgrade.base.wording import shown_path
 from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
@@ -35,6 +34,7 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import shown_path
 
 ROSTER, GROUPS = "roster.csv", "groups.csv"
 SCORES = "scores.csv"

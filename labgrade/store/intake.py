@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
-from labgrade.base.wording import listed, shown
 from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now
 from labgrade.store.grades_folder import RESERVED, disk_errors, read_submissions
 from labgrade.store.resubmissions import continued, is_older_attempt, with_known_names
@@ -22,6 +21,7 @@ from labgrade.submissions.archives import kind_by_name, names_in_zip
 from labgrade.submissions.export_names import ReadName, without_suffix
 from labgrade.submissions.safe_copy import is_ignored
 from labgrade.submissions.submission import Submission, look
+from labrpc.harness.wording import listed, one_line
 
 
 class NamedInOptions(NamedTuple):
@@ -121,7 +121,7 @@ def _select_submissions(paths: Sequence[str], others: Iterable[Path], read: Read
             folder, what_to_do = path, "name the files in it,"
             if not path.is_dir():
                 folder, what_to_do = Path(without_suffix(path.name)), f"unpack it, and {what_to_do} such as"
-            what = f"{shown(str(path))} holds the submissions of {len(inside)} students"
+            what = f"{one_line(str(path))} holds the submissions of {len(inside)} students"
             raise GradingError(f"{what}: {what_to_do} {_files_in(folder / below)}")
         left_out.append(path)
     names = listed([path.name for path in left_out])
@@ -145,4 +145,4 @@ def _students_in(path: Path, read: ReadName) -> tuple[set[object], str] | None:
 
 def _files_in(folder: Path) -> str:
     """The arguments for a shell that name each file in a folder."""
-    return f"{shown(shlex.quote(str(folder)))}/*"
+    return f"{one_line(shlex.quote(str(folder)))}/*"

@@ -21,9 +21,9 @@ from labgrade.base.policy import Grading, Mode
 from labgrade.store.trial_results import Graded, Tally, TrialCounts
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import MAX_TEXTS, Key, Plan, Run
+from labrpc.harness.wording import counted
 from labrun.record import Record
 from labrun.scoring import Counted
-from labrun.trials_table import counted
 
 FORMER_TIMEOUTS: dict[Mode, float] = {"sim": 30.0, "race": 120.0}
 

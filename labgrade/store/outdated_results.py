@@ -9,13 +9,13 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.scratch import scratch_folder
-from labgrade.base.wording import listed
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
+from labrpc.harness.wording import listed
 
 CHANGED = "its files have changed"
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.wording import shown
 from labgrade.platforms.common import HandedInFile
 from labgrade.store.grades_folder import read_earlier_attempts
 from labgrade.students.matching import match
@@ -16,6 +15,7 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import ReadName, group_files, names_a_person
 from labgrade.submissions.last_attempt import last_attempt, newest_upload
 from labgrade.submissions.submission import Submission, examine
+from labrpc.harness.wording import one_line
 
 
 def with_known_names(
@@ -69,7 +69,7 @@ def examine_again(stored: Submission, read: ReadName, file: str | None = None) -
     if file and not (files and last_attempt(files).rivals_of(file)):
         files = _replacing_files(stored, Path(os.path.abspath(file)), read)
     if not files:
-        raise GradingError(f"{shown(str(stored.path))} is gone: name the file of {stored.name} with --file")
+        raise GradingError(f"{one_line(str(stored.path))} is gone: name the file of {stored.name} with --file")
     rejected = set(stored.decisions.rejected)
     if chosen := file and last_attempt(files).rivals_of(file):
         rejected = (rejected | chosen[1]) - {chosen[0]}
@@ -89,17 +89,17 @@ def examine_again(stored: Submission, read: ReadName, file: str | None = None) -
 
 def _replacing_files(stored: Submission, file: Path, read: ReadName) -> list[HandedInFile]:
     if not file.exists():
-        raise GradingError(f"--file {shown(file.name)}: there is no such file, and {stored.name} has no such Raft")
+        raise GradingError(f"--file {one_line(file.name)}: there is no such file, and {stored.name} has no such Raft")
     (files,) = group_files([file], read)
     name = files[-1].name
     if name.platform and stored.platform and name.id != stored.id:
-        raise GradingError(f"--file {shown(file.name)} is another submission than {stored.name}: pass it to `grade`")
+        raise GradingError(f"--file {one_line(file.name)} is another submission than {stored.name}: pass it to `grade`")
     attempt = last_attempt(files)
     rafts = [raft.path for raft in attempt.rafts]
     if file.is_file() and rafts and file not in rafts and not attempt.rivals_of(str(file)):
         raise GradingError(
-            f"--file {shown(file.name)} has no Raft of the student's own: to grade it all the same, copy it to another "
-            "folder, and name the copy"
+            f"--file {one_line(file.name)} has no Raft of the student's own: to grade it all the same, copy it to "
+            "another folder, and name the copy"
         )
     return files
 

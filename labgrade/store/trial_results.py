@@ -19,8 +19,8 @@ from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import GRADERS_OWN, Refused
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Key, Plan, Run, Stage
+from labrpc.harness.wording import shown
 from labrun.record import COSTLY, Record
-from labrun.sanitize import shown
 from labrun.scoring import Counted
 
 STAGES: tuple[Stage, ...] = ("trials", "hunt")

@@ -11,10 +11,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from pathlib import Path
 
-from labgrade.base.wording import listed
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Student
 from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import listed
 
 
 def is_late(s: Submission, students: Sequence[Student]) -> bool:

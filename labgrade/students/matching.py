@@ -13,12 +13,12 @@ from dataclasses import dataclass, field, replace
 
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters
-from labgrade.base.wording import listed
 from labgrade.platforms.common import ExportName, HandedInFile, Status
 from labgrade.students.lookup import Clue, Lookup, each_once, fitting_all
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster, Student
 from labgrade.submissions.submission import Submission, unexamined
+from labrpc.harness.wording import listed
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
 

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from labgrade.base.spelling import letters, words
-from labgrade.base.wording import listed, shown
 from labgrade.platforms.common import ExportName
 from labgrade.students.matching import Matches
 from labgrade.students.readings import choices
 from labgrade.students.roster import Student
 from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import listed, one_line
 
 
 def open_question(s: Submission, matches: Matches, out: str) -> str:
@@ -21,8 +21,8 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
         has_plain = not all(name.platform for name in readings)
         users = choices(readings) + ", or the student's name for a file from elsewhere" * has_plain
         return (
-            f"{shown(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class list "
-            f"and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
+            f"{one_line(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class "
+            f"list and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
         )
     status = matches.status(s)
     if status in ("draft", "no submission") and status != s.decisions.answered_status:
@@ -34,7 +34,7 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
 
 
 def _describe(name: ExportName) -> str:
-    return f"{name.platform.title}'s user {name.id} ({shown(name.student)!r})" if name.platform else "elsewhere"
+    return f"{name.platform.title}'s user {name.id} ({one_line(name.student)!r})" if name.platform else "elsewhere"
 
 
 def questions_about_groups(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:

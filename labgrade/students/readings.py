@@ -9,19 +9,19 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from labgrade.base.wording import shown
 from labgrade.platforms.common import ExportName
 from labgrade.students.lookup import Lookup
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import plain_name, readings
 from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import one_line
 
 
 def choices(names: Sequence[ExportName]) -> str:
     """The words with which the staff can choose a platform's reading: the numbers, unless two have the same one."""
     exported = [name for name in names if name.platform]
     are_distinct = len({name.id for name in exported} - {""}) == len(exported)
-    return " or ".join(name.id if are_distinct else shown(name.sender) for name in exported)
+    return " or ".join(name.id if are_distinct else one_line(name.sender) for name in exported)
 
 
 class NameReader:

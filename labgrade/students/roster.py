@@ -19,13 +19,12 @@ from pathlib import Path
 from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
-from labgrade.base.wording import listed
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
 from labgrade.students.roster_dates import END_OF_DAY, Dates
-from labrun.sanitize import shown
+from labrpc.harness.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
 SEPARATORS = ",;\t|"

@@ -18,8 +18,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Literal, cast
 
-from labgrade.base.wording import shown
 from labgrade.submissions.safe_copy import GRADERS_OWN, PIECE, SPECIAL, Copy, Reader, Refused, is_ignored, make_folder
+from labrpc.harness.wording import one_line
 
 Kind = Literal["zip", "tar", ""]
 """The kind of an archive. A tar may be compressed. "" means that a file is no archive."""
@@ -64,11 +64,11 @@ def unpack(copy: Copy, file: IO[bytes], kind: Kind) -> None:
         if isinstance(e, OSError) and e.errno in GRADERS_OWN:
             raise
         name = e.filename if isinstance(e, OSError) else None  # a file that the file system refuses
-        where = f" at {shown(os.path.relpath(os.fsdecode(name), copy.root))}" if name else ""
-        why = shown((isinstance(e, OSError) and e.strerror) or str(e))
+        where = f" at {one_line(os.path.relpath(os.fsdecode(name), copy.root))}" if name else ""
+        why = one_line((isinstance(e, OSError) and e.strerror) or str(e))
         raise Refused(f"{copy.label} cannot be unpacked{where} ({why}): pack it again, and hand it in") from None
     except NotImplementedError as e:
-        raise Refused(f"{copy.label} is packed in an unusual way ({shown(str(e))}): use ordinary zip") from None
+        raise Refused(f"{copy.label} is packed in an unusual way ({one_line(str(e))}): use ordinary zip") from None
 
 
 def _unzip(copy: Copy, file: IO[bytes]) -> None:
@@ -81,10 +81,10 @@ def _unzip(copy: Copy, file: IO[bytes]) -> None:
             if name is None or path.endswith("/") or stat.S_ISDIR(mode):
                 continue
             if stat.S_IFMT(mode) not in (0, stat.S_IFREG):
-                copy.note(f"left out {shown(name)}: {SPECIAL}")
+                copy.note(f"left out {one_line(name)}: {SPECIAL}")
                 continue
             if info.flag_bits & 1:
-                raise Refused(f"{copy.label} is encrypted, at {shown(name)}: pack it without a password")
+                raise Refused(f"{copy.label} is encrypted, at {one_line(name)}: pack it without a password")
             with whole.open(info) as content:
                 copy.store(name, content)
 
@@ -127,7 +127,7 @@ def _untar(copy: Copy, file: IO[bytes]) -> None:
             if name is None or info.isdir():
                 continue
             if not info.isreg():
-                copy.note(f"left out {shown(name)}: {SPECIAL}")
+                copy.note(f"left out {one_line(name)}: {SPECIAL}")
                 continue
             copy.store(name, cast(IO[bytes], whole.extractfile(info)))
         while stream.read():  # to the end, where a compressed stream has its checksum
@@ -138,7 +138,7 @@ def _make_place(copy: Copy, name: str) -> str | None:
     """Make the folders for an archive's member. Return its path below the copy's root; None if it is ignored."""
     parts = [part for part in unicodedata.normalize("NFC", name).split("/") if part not in ("", ".")]
     if name.startswith("/") or ".." in parts or re.match(r"[A-Za-z]:", name):
-        raise Refused(f"{copy.label} holds the path {shown(name)}, which leads out of it: pack the folder again")
+        raise Refused(f"{copy.label} holds the path {one_line(name)}, which leads out of it: pack the folder again")
     copy.count_entry(len(parts))
     if not parts or any(map(is_ignored, parts)):
         return None

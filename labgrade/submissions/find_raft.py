@@ -8,9 +8,9 @@ import sys
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from labgrade.base.wording import listed, shown
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
+from labrpc.harness.wording import listed, one_line
 from labrun.lab_files import RAFT_FILE
 from labrun.solution.raft_in_folder import LAB, Folder, Source, TooMuchSource
 
@@ -30,12 +30,12 @@ def choose_file(copy: Copy, name: str, own: str) -> Choice:
     """Choose the only file of a copy, which the student calls `own`. Raises Refused if it has no Make."""
     source = _folder(copy).source(name)
     if source.problem:
-        raise Refused(f"{shown(own)} {source.problem}")
+        raise Refused(f"{one_line(own)} {source.problem}")
     if not source.mentions:
-        raise Refused(f"{shown(own)} offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab")
+        raise Refused(f"{one_line(own)} offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab")
     # A student, the staff or a platform may have renamed the file for handing in
     called = OWN_COPY if own.lower().startswith(OWN_COPY.removesuffix(".py")) else RAFT_FILE
-    return Choice(name, called, shown(own), (_outline(source),))
+    return Choice(name, called, one_line(own), (_outline(source),))
 
 
 def choose(copy: Copy, rivals: bool = False) -> Choice:
@@ -57,7 +57,7 @@ def choose(copy: Copy, rivals: bool = False) -> Choice:
     if rivals and len(found.files) > 1:
         plain = [name for name in found.files if "/" not in name] or found.files  # an archive may hold the whole lab
         newest = next(name for name in reversed(copy.files) if name in plain)
-        copy.doubts.append(f"{listed(found.files)} offer Make: {shown(newest)} is graded")
+        copy.doubts.append(f"{listed(found.files)} offer Make: {one_line(newest)} is graded")
         return _chosen(copy, folder, newest)
     name = found.best
     if not found.files:
@@ -67,9 +67,9 @@ def choose(copy: Copy, rivals: bool = False) -> Choice:
         several = f"{len(found.files)} files that offer Make ({listed(found.files)})"
         raise Refused(f"{copy.label} holds {several}: hand in one{instead}")
     if problem := folder.source(name).problem:
-        raise Refused(f"{shown(name)} in {copy.label} {problem}")
+        raise Refused(f"{one_line(name)} in {copy.label} {problem}")
     if found.rule != "settings" and (others := folder.other_rafts(name) or sorted({*found.files} - {name})):
-        copy.doubts.append(f"{listed(others)} offers Make, too: {shown(name)} is graded")
+        copy.doubts.append(f"{listed(others)} offers Make, too: {one_line(name)} is graded")
     is_only = found.rule == "search" and len(found.files) == 1
     return _chosen(copy, folder, name, " (the only file that offers Make)" if is_only else "")
 
@@ -93,11 +93,11 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
         namesake = posixpath.join(parent, f"{module}.py")
         if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
             whose = "the lab" if module in LAB else "Python"
-            copy.note(f"{module}.py beside {shown(name)} is not what `import {module}` finds: {whose} has one, too")
+            copy.note(f"{module}.py beside {one_line(name)} is not what `import {module}` finds: {whose} has one, too")
     path = parent if file == "__init__.py" else name
     solution = f"{copy.root.name}/{path}".rstrip("/")
     called = _path_in_lab(copy, path, folder.source(name)) or "."
-    return Choice(solution, called, f"{shown(name)} in {copy.label}{how}", tuple(outlines))
+    return Choice(solution, called, f"{one_line(name)} in {copy.label}{how}", tuple(outlines))
 
 
 def _path_in_lab(copy: Copy, path: str, source: Source) -> str:

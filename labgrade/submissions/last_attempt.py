@@ -17,12 +17,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labgrade.base.scratch import scratch_folder
-from labgrade.base.wording import listed, shown, shown_path
 from labgrade.platforms.common import HandedInFile, Platform
 from labgrade.submissions.export_names import plain_name
 from labgrade.submissions.find_raft import LAB, Source
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
 from labgrade.submissions.submission_copy import can_hold_raft, choose_solution, copy_submission
+from labrpc.harness.wording import listed, one_line, shown_path
 
 
 @dataclass(frozen=True)
@@ -104,10 +104,10 @@ def _contest(attempt: Attempt, candidates: list[Candidate], rejected: Collection
         attempt.undecided += [candidate.label for candidate in last]
     elif any(x.key in rejected and not attempt.came_after(last[-1], x) for x in candidates if x not in last):
         others = listed([candidate.label for candidate in candidates if candidate not in last])
-        attempt.doubts.append(f"{shown(last[-1].label)} is graded, as the staff has decided, and not {others}")
+        attempt.doubts.append(f"{one_line(last[-1].label)} is graded, as the staff has decided, and not {others}")
     else:
         others = listed([candidate.label for candidate in candidates if candidate not in last])
-        attempt.doubts.append(f"{shown(last[-1].label)} is graded, because it came after {others}")
+        attempt.doubts.append(f"{one_line(last[-1].label)} is graded, because it came after {others}")
     return last
 
 
@@ -160,7 +160,7 @@ def _read_raft(upload: HandedInFile) -> bytes:
     Raises Refused if the upload cannot be read, or holds a Raft that cannot be graded.
     """
     if without_python_suffix(upload.path.name) is not None:
-        with open_file(upload.path, shown(upload.path.name)) as file:
+        with open_file(upload.path, one_line(upload.path.name)) as file:
             return file.read(Copy.limits.source)
     with scratch_folder() as scratch:
         copy = Copy(scratch)

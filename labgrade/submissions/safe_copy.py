@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
 
-from labgrade.base.wording import shown
+from labrpc.harness.wording import one_line
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower
@@ -86,14 +86,14 @@ class Copy:
         try:
             number = os.open(self.root / name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
         except FileExistsError:
-            raise Refused(f"{self.label} holds {shown(name)} twice: pack it again") from None
+            raise Refused(f"{self.label} holds {one_line(name)} twice: pack it again") from None
         with open(number, "wb") as copy:
             os.fchmod(copy.fileno(), 0o644)  # whatever the umask is, because another user may run the copy
             while piece := file.read(PIECE):
                 size += len(piece)
                 if self._size + size > self.limits.size:
                     limit = f"{self.limits.size / MEGABYTE:g} MB"
-                    raise Refused(f"{self.label} holds more than {limit}, at {shown(name)}: hand in the Raft alone")
+                    raise Refused(f"{self.label} holds more than {limit}, at {one_line(name)}: hand in the Raft alone")
                 whole.update(piece)
                 copy.write(piece)
         self._size += size
@@ -133,12 +133,12 @@ class Copy:
                             make_folder(self.root / name)
                             folders.append((Path(entry.path), f"{name}/"))
                         elif entry.is_file(follow_symlinks=False):
-                            with open_file(Path(entry.path), shown(name)) as file:
+                            with open_file(Path(entry.path), one_line(name)) as file:
                                 self.store(name, file)
                         else:
-                            self.note(f"left out {shown(name)}: {SPECIAL}")
+                            self.note(f"left out {one_line(name)}: {SPECIAL}")
             except PermissionError as e:
-                name = shown(os.path.relpath(os.fsdecode(e.filename or folder), top))
+                name = one_line(os.path.relpath(os.fsdecode(e.filename or folder), top))
                 raise Refused(f"{name} in {self.label} cannot be read ({e.strerror}): make it readable") from None
 
 

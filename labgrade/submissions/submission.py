@@ -19,7 +19,6 @@ from pathlib import Path
 from typing import Any
 
 from labgrade.base.scratch import scratch_folder
-from labgrade.base.wording import shown
 from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Platform
 from labgrade.submissions.decisions import Decisions
 from labgrade.submissions.export_names import ReadName, group_files, parse_name, plain_name, readings, result_names
@@ -27,6 +26,7 @@ from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import Attempt, last_attempt
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
 from labgrade.submissions.submission_copy import choose_solution, copy_submission
+from labrpc.harness.wording import one_line
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,10 +155,10 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions) -> S
         except Exception as e:
             if isinstance(e, OSError) and e.errno in GRADERS_OWN:
                 raise
-            what = f"{type(e).__name__}: {shown(str(e))}"
+            what = f"{type(e).__name__}: {one_line(str(e))}"
             log = traceback.format_exc(limit=20).encode(errors="backslashreplace").decode()[-20_000:]
             s = replace(
-                s, reason=f"{shown(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
+                s, reason=f"{one_line(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
             )
     return replace(s, notes=copy.notes(), doubts=tuple(copy.doubts))
 
@@ -172,7 +172,7 @@ def take(submission: Submission, destination: Path) -> None:
     copy = Copy(destination)
     copy_submission(submission.attempt.files, copy)
     if submission.digest not in ("", copy.digest()):
-        raise Refused(f"{shown(submission.path.name)} was changed while it was graded: grade it again")
+        raise Refused(f"{one_line(submission.path.name)} was changed while it was graded: grade it again")
 
 
 def _digest_of_only_file(copy: Copy) -> str:

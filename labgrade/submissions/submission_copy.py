@@ -21,7 +21,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from labgrade.base.wording import shown
 from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
 from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
@@ -35,6 +34,7 @@ from labgrade.submissions.safe_copy import (
     open_file,
     without_python_suffix,
 )
+from labrpc.harness.wording import one_line
 
 
 class Layout(NamedTuple):
@@ -56,17 +56,17 @@ def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> Layout:
     own = name.file or path.name
     file_to_open = _only_archive(path) if is_folder(path) else path
     if file_to_open is None:
-        copy.label = f"the folder {shown(own)}" if name.file else "the submission"
+        copy.label = f"the folder {one_line(own)}" if name.file else "the submission"
         _make_root(copy, own)
         copy.add_folder(path)
     else:
         if file_to_open != path:
             own = parse_name(file_to_open.name).file or file_to_open.name
-        with open_file(file_to_open, shown(own)) as file:
+        with open_file(file_to_open, one_line(own)) as file:
             kind = kind_of_archive(file, own)
             if not kind:
                 return Layout(_copy_python_file(file, own, copy), own)
-            copy.label = f"the {kind} {shown(own)}"
+            copy.label = f"the {kind} {one_line(own)}"
             _make_root(copy, without_suffix(own))
             unpack(copy, file, kind)
     _unpack_inner(copy)
@@ -90,7 +90,7 @@ def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
     """Copy a submission's only file, and return its name in the copy."""
     stem = without_python_suffix(own)
     if stem is None:
-        raise Refused(f"{shown(own)} is neither a Python file nor a folder, a zip or a tar: hand in raft.py")
+        raise Refused(f"{one_line(own)} is neither a Python file nor a folder, a zip or a tar: hand in raft.py")
     is_safe = re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", stem) and len(own) < 100
     name = f"{stem if is_safe else 'solution'}.py"
     copy.store(name, file)
@@ -114,7 +114,7 @@ def _only_archive(folder: Path) -> Path | None:
     files = list(filter(can_hold_raft, files)) or files
     if len(files) != 1 or files[0].suffix.lower() == ".py" or files[0].is_symlink() or not files[0].is_file():
         return None
-    with open_file(files[0], shown(files[0].name)) as file:
+    with open_file(files[0], one_line(files[0].name)) as file:
         return files[0] if kind_of_archive(file, files[0].name) else None
 
 
@@ -141,23 +141,23 @@ def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]
     for file in files:
         path, name, own = file.path, file.name, file.own_name
         if name.text or not can_hold_raft(path):
-            copy.note(f"left out {shown(own) or 'the online text'}: it can hold no Raft")
+            copy.note(f"left out {one_line(own) or 'the online text'}: it can hold no Raft")
             continue
         if without_python_suffix(own) is None:
             own = safe_name(re.sub(r"(\.py)?(\.tar)?\.\w+$", "", own))
         if own in parts and name.upload:
-            copy.note(f"left out an earlier {shown(own)}")
+            copy.note(f"left out an earlier {one_line(own)}")
         elif own in parts:
-            copy.doubts.append(f"{shown(own)} was handed in twice: {shown(name.file or path.name)} is graded")
+            copy.doubts.append(f"{one_line(own)} was handed in twice: {one_line(name.file or path.name)} is graded")
         parts[own] = file
     if "raft.py" in parts:
         plain = parts["raft.py"].name
         for own in [own for own, (path, _) in parts.items() if kind_by_name(path.name)]:
             archive = parts.pop(own).name
             if archive.upload > plain.upload:
-                copy.doubts.append(f"raft.py is graded, and not {shown(archive.file)}, which came after it")
+                copy.doubts.append(f"raft.py is graded, and not {one_line(archive.file)}, which came after it")
             else:
-                copy.note(f"left out {shown(archive.file)}: raft.py was handed in beside it")
+                copy.note(f"left out {one_line(archive.file)}: raft.py was handed in beside it")
     return parts
 
 
@@ -171,12 +171,12 @@ def _copy_parts(parts: dict[str, HandedInFile], copy: Copy) -> None:
             make_folder(copy.root / own)
             copy.add_folder(path)
             continue
-        with open_file(path, shown(own)) as file:
+        with open_file(path, one_line(own)) as file:
             if without_python_suffix(own) is not None:
                 copy.store(own, file)
                 continue
             kind = kind_of_archive(file, path.name)
-            copy.label = f"the {kind} {shown(own)}"
+            copy.label = f"the {kind} {one_line(own)}"
             try:
                 unpack(copy, file, kind)
             except Refused as e:  # the Raft may be in another file

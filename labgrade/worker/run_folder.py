@@ -29,9 +29,9 @@ from typing import IO, Any, Literal, NamedTuple
 
 import msgspec
 
+from labrpc.harness.wording import shown
 from labrun.record import Cause, Mode, NodeId, Record, from_line, to_line
 from labrun.report import RECORDS
-from labrun.sanitize import shown
 
 Stage = Literal["trials", "hunt", "isolated"]
 """The stages of a grading: "trials", and "hunt" (labrun.hunt) for each part with a passed test.

@@ -5,23 +5,20 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-MAX_COMMAND = 60  # characters of a command that is shown whole
+from labrpc.harness.wording import short_repr, short_text
+
 CONTEXT = 40  # characters on each side of a difference
 NEIGHBOURS = 3  # entries on each side of an index
 
 
 def describe_command(value: Any) -> str:
     """Return a command as Go prints it in the lab's messages. Long ones, as in TestRPCBytes2B, are shortened."""
-    return _shorten("<nil>" if value is None else str(value))
+    return short_text("<nil>" if value is None else str(value))
 
 
 def describe_commands(commands: Mapping[int, Any]) -> str:
     """Return commands by server or by index as a dict prints, with long commands shortened."""
     return f"{{{', '.join(f'{key}: {short_repr(command)}' for key, command in commands.items())}}}"
-
-
-def short_repr(value: Any) -> str:
-    return repr(_shorten(value)) if isinstance(value, str) else _shorten(repr(value))
 
 
 def around_index(log: Mapping[int, Any], index: int) -> str:
@@ -41,7 +38,3 @@ def around_difference(one: str, other: str) -> tuple[str, str]:
         return f"{'...' if begin else ''}{text[begin:end]}{'...' if len(text) > end else ''}"
 
     return part(one), part(other)
-
-
-def _shorten(text: str) -> str:
-    return text if len(text) <= MAX_COMMAND else f"{text[:20]}... of {len(text)} characters"

@@ -8,13 +8,13 @@ from typing import Any, NamedTuple
 import msgspec
 import pytest
 
+from labrpc.harness.wording import shown
 from labrun.check.results import Outcome
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.items import RUNNER
 from labrun.items.substitute_record import substitute_record
 from labrun.record import NodeId, Record
-from labrun.sanitize import shown
 
 TRIALS, OUTCOMES = "trials.json", "outcomes.jsonl"  # files in the job's folder
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved

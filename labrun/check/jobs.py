@@ -15,11 +15,11 @@ from typing import Any
 
 import msgspec
 
+from labrpc.harness.wording import shown
 from labrun.check.checks import HUNT, Check, Part
 from labrun.check.job_plugin import OUTCOMES, TRIALS, Line
 from labrun.check.results import Outcome
 from labrun.record import Record
-from labrun.sanitize import shown
 
 NICENESS = 15
 LAST_LINES = 8  # of the output of a process that has ended without a verdict

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
+from labrpc.harness.wording import counted, listed
 from labrun.check.checks import HUNT, ISOLATED, REAL, Check, Part
 from labrun.check.estimate import Estimate, estimate
 from labrun.check.results import Finding, Warned
@@ -14,7 +15,7 @@ from labrun.items.last_screen import count_rows, first_rows, fit_failure
 from labrun.items.wrapping import wrap
 from labrun.parts import part_of
 from labrun.scoring import Policy
-from labrun.trials_table import counted, table
+from labrun.trials_table import table
 
 MAX_NAMES = 3  # of tests in a sentence
 MAX_WARNINGS = 2  # that are shown
@@ -112,7 +113,8 @@ class Screen:
             yield f"estimate: {points:g} of {most:g} points, from the trials that have run"
             if not_run := [test for e in every for test in e.not_run]:
                 worth = sum(policy.points[test] for test in not_run)
-                yield f"not run yet, and worth {worth:g} more points: {_some(_by_part(not_run, policy.points))}"
+                tests = listed(_by_part(not_run, policy.points), MAX_NAMES)
+                yield f"not run yet, and worth {worth:g} more points: {tests}"
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
             if self.finding and not any(e.has_lost for e in every):
@@ -139,7 +141,8 @@ class Screen:
         if runner.unjudged:
             yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
         if runner.repaired:
-            yield f"failed before your change, and passes now: {_some([_where(f) for f in runner.repaired])}"
+            repaired = listed([_where(f) for f in runner.repaired], MAX_NAMES)
+            yield f"failed before your change, and passes now: {repaired}"
         if gaps := self._gaps():
             yield f"did not {'run' if self.is_interrupted else 'fit into the time'}: {'; '.join(gaps)}"
 
@@ -201,8 +204,3 @@ def _by_part(tests: Sequence[str], graded: Collection[str]) -> list[str]:
 
 def _points_cell(e: Estimate) -> str:
     return f"{'*' * bool(e.not_run or e.lacks_hunt)}{e.points:g} of {e.most:g}" if e.most else "-"
-
-
-def _some(names: Sequence[str]) -> str:
-    more = len(names) - MAX_NAMES
-    return ", ".join(names[:MAX_NAMES]) + f" and {more} more" * (more > 0)

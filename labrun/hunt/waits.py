@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from labrpc.harness.wording import named_servers
 from labrun.hunt.cluster_view import ClusterView, Log, Server
 from labrun.hunt.steps import WAIT, Step
 
@@ -33,7 +34,7 @@ def await_election(step: Step, view: ClusterView, servers: list[int]) -> State:
 def await_timeout(step: Step, view: ClusterView, servers: list[int]) -> State:
     """Each of the servers starts another election, unless it leads."""
     before = {i: view.servers[i].timeouts for i in servers if not view.servers[i].leads}
-    text = f"the election timer expires on {_named(list(before))}"
+    text = f"the election timer expires on {named_servers(before)}"
     return State(text, lambda: all(view.servers[i].timeouts > count for i, count in before.items()), TIMEOUT_LIMIT)
 
 
@@ -41,20 +42,20 @@ def await_entry(step: Step, view: ClusterView, servers: list[int]) -> State:
     """The servers have the leader's entry at the step's index, or else its last entry."""
     log = _leaders_log(view)[: step.at or None]
     is_reached = _each(view, servers, lambda server: server.log[: len(log)] == log)
-    return State(f"entry {len(log)} is on {_named(servers)}", is_reached, _limit_for_messages(view))
+    return State(f"entry {len(log)} is on {named_servers(servers)}", is_reached, _limit_for_messages(view))
 
 
 def await_snapshot(step: Step, view: ClusterView, servers: list[int]) -> State:
     """A snapshot up to the step's index, or else any snapshot, has reached the servers."""
     is_reached = _each(view, servers, lambda server: server.offered >= max(1, step.at))
-    return State(f"a snapshot reaches {_named(servers)}", is_reached, _limit_for_messages(view))
+    return State(f"a snapshot reaches {named_servers(servers)}", is_reached, _limit_for_messages(view))
 
 
 def await_applied(step: Step, view: ClusterView, servers: list[int]) -> State:
     """The services of the servers have received the step's index, or else the leader's last one."""
     index = step.at or len(_leaders_log(view))
     is_reached = _each(view, servers, lambda server: server.applied >= index)
-    return State(f"entry {index} is applied on {_named(servers)}", is_reached, REPLICATION_LIMIT)
+    return State(f"entry {index} is applied on {named_servers(servers)}", is_reached, REPLICATION_LIMIT)
 
 
 WAITS = {
@@ -83,7 +84,3 @@ def _leaders_log(view: ClusterView) -> Log:
 
 def _limit_for_messages(view: ClusterView) -> Step:
     return REPLICATION_LIMIT if view.knows_logs else REPLICATION_GUESS
-
-
-def _named(servers: list[int]) -> str:
-    return f"server{'s' * (len(servers) > 1)} {', '.join(map(str, servers))}"

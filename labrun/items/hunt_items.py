@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 
 from labrpc.harness.threads import Place
+from labrpc.harness.wording import counted, shown
 from labrun.command_line.collection import is_lab_3_wanted
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
@@ -33,12 +34,10 @@ from labrun.items import RUNNER
 from labrun.items.item_runner import ItemRunner
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
-from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
 from labrun.trials.evidence import Explanation
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
-from labrun.trials_table import counted
 from labsim import Unsupported
 
 __tracebackhide__ = True

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from labrpc.harness.wording import cut, shown
 from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
@@ -32,8 +33,7 @@ from labrun.items.trial_report import TrialReport
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
 from labrun.parts import ALL_PARTS
 from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
-from labrun.report import MOST_JOURNALS, cut
-from labrun.sanitize import shown
+from labrun.report import MOST_JOURNALS
 from labrun.solution.locate import find
 from labrun.solution.service import find_service, needs_service
 from labrun.trials.busy_machine import TooBusy

@@ -7,7 +7,6 @@ import pytest
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.record import NodeId, Record
-from labrun.sanitize import shown
 
 
 def substitute_record(config: pytest.Config, nodeid: str, node: NodeId, failed_setup: str | None = None) -> Record:
@@ -27,4 +26,6 @@ def substitute_record(config: pytest.Config, nodeid: str, node: NodeId, failed_s
 
 
 def _last_line(text: str) -> str:
+    from labrpc.harness.wording import shown  # not above: every project loads this module
+
     return shown(text.strip().rpartition("\n")[2])

@@ -29,7 +29,6 @@ from labrun.items.substitute_record import substitute_record
 from labrun.items.trial_tally import TrialTally, list_seeds
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.record import Kind, NodeId, Record, without_numbers
-from labrun.trials_table import counted, repeat_lines, trials_table
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -297,6 +296,9 @@ class Terminal:
 
     def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
         """Print the table of trials, the trials that have not run, and all failures."""
+        from labrpc.harness.wording import counted  # not above: every project loads this module
+        from labrun.trials_table import repeat_lines, trials_table
+
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
         missing = self._tally.describe_missing(s.seeds)

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from labrpc.harness.wording import shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.failure_text import FACTS, LIKELY_CAUSES, REPEAT_WITH
@@ -21,7 +22,6 @@ from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.items.wrapping import wrap
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
 from labrun.record import Cause, Record, facts_of
-from labrun.sanitize import shown
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
 from labrun.trials.trial_run import RaceFound, TrialRun

@@ -31,8 +31,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from labrpc.harness.wording import shown
 from labrun.lab_files import HOME, PACKAGES, RAFT_SKELETON, REFERENCE_RAFT
-from labrun.sanitize import shown
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""

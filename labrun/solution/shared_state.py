@@ -15,7 +15,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from labrun.sanitize import shown
+from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
 
 MOST = 5  # that are named

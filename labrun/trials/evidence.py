@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrpc.harness.failures import kind_of
 from labrpc.harness.threads import describe_exception, is_of_program
+from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of
-from labrun.sanitize import shown
 from labrun.solution.service import files_of_service
 from labrun.watchers.locked_calls import line_of
 from labwatch import Broken, Journal

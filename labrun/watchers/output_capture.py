@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from labrpc.harness.threads import server_at
-from labrun.sanitize import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.watchers.frame_copies import drop_copies
 from raft.config import Observer
 

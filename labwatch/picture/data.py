@@ -16,6 +16,7 @@ from typing import Annotated, Any, Final, Literal, TypeVar
 
 import msgspec
 
+from labrpc.harness.wording import clipped
 from labrun.labs.lab2.model.message_fields import field_of, kind_of, may_be_prevote, number_of
 from labrun.labs.lab2.model.message_text import describe_reply, describe_request
 from labrun.labs.lab2.model.server_roles import ServerRoles
@@ -345,7 +346,7 @@ class Trial:
             if failed is None:  # the failure is not from a check of the test
                 failed = min((alarm.time for alarm in found), default=self.end)
             first_line = head.message.partition("\n")[0]
-            short = first_line if len(first_line) <= MAX_TEXT else f"{first_line[:MAX_TEXT]}..."
+            short = clipped(first_line, MAX_TEXT)
             found.append(Alarm("failure", failed, short, detail="" if self._facts == short else self._facts))
         return sorted(found, key=lambda alarm: alarm.time)
 

@@ -41,6 +41,7 @@ from typing import Any
 import msgspec
 
 import labgob
+from labrpc.harness.wording import clipped, one_line
 from labrun.labs.lab2.model.message_fields import Message, field_of, kind_of, may_be_prevote
 from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request
 from labrun.labs.lab2.model.server_roles import ServerRoles
@@ -320,42 +321,42 @@ class _RowBuilder:
 
     def _see_noted(self, e: j.Noted) -> None:
         if not HIDDEN_NOTES.match(e.text):
-            self._add(e, None, f"-- {_safe(e.text)}")
+            self._add(e, None, f"-- {_in_row(e.text)}")
 
     def _see_check(self, e: j.Check) -> None:
         if e.step == "began":
-            self._add(e, None, f"-- {_safe(e.text)} ...")
-            self._checks[e.check] = _safe(e.text), self.rows[-1], ""
+            self._add(e, None, f"-- {_in_row(e.text)} ...")
+            self._checks[e.check] = _in_row(e.text), self.rows[-1], ""
         elif e.check in self._checks:
             name, first, reason = self._checks[e.check]
             if e.step == "retry":
                 if e.text != reason:
-                    self._add(e, None, f"-- {name} tries again: {_safe(e.text)}")
+                    self._add(e, None, f"-- {name} tries again: {_in_row(e.text)}")
                 self._checks[e.check] = name, first, e.text
                 return
             if e.time - first.time < INSTANT:
                 first.text = ""
             if e.step == "ended" and e.text:  # other results have a note, or are the failure
-                self._add(e, None, f"-- {name}: {_safe(e.text)}")
+                self._add(e, None, f"-- {name}: {_in_row(e.text)}")
 
     def _add_change(self, change: Change) -> None:
         owner, line = change.owner, change.origin.line
-        text = _safe(describe_change(change) + (f" ({line})" if line else ""))
+        text = _in_row(describe_change(change) + (f" ({line})" if line else ""))
         if owner.part == "clerk":
             self._add(change, None, f"{owner}: {text}")
         else:
             self._add(change, owner.server, f"service: {text}" if owner.part == "service" else text)
 
     def _see_printed(self, e: j.Printed) -> None:
-        self._add(e, e.server, f">> {_safe(e.text)}")
+        self._add(e, e.server, f">> {_in_row(e.text)}")
 
     def _see_died(self, e: j.Died) -> None:
-        where = re.sub(r"\S*[/\\]", "", _safe(e.where))  # without folders
-        self._add(e, e.server, f"DIED: thread {_safe(e.thread)}: {_safe(e.what)} {where}")
+        where = re.sub(r"\S*[/\\]", "", _in_row(e.where))  # without folders
+        self._add(e, e.server, f"DIED: thread {_in_row(e.thread)}: {_in_row(e.what)} {where}")
 
     def _see_failed(self, e: j.Failed) -> None:
         first_line = e.text.strip().partition("\n")[0]
-        self._add(e, None, f"FAILED{' in the background' if e.background else ''}: {_safe(first_line)}")
+        self._add(e, None, f"FAILED{' in the background' if e.background else ''}: {_in_row(first_line)}")
 
 
 class _Layout:
@@ -397,7 +398,7 @@ class _Layout:
 
 def _describe_request(call: Call, kind: str) -> str:
     request, args = call.sent.request, _with_unsent(call.sent.request.args_type, call.message)
-    what = _safe(describe_request(request.method, args))
+    what = _in_row(describe_request(request.method, args))
     if kind == "other":
         return f"{what}{_short(args, MAX_MESSAGE)}"
     entries = field_of(args, "entries") if call.entries else []
@@ -439,14 +440,11 @@ def _with_unsent(cls: type, message: Message) -> dict[str, Any]:
 
 
 def _short(value: Any, most: int = MAX_COMMAND) -> str:
-    text = _safe(repr(value))
-    return text if len(text) <= most else f"{text[:most]}..."
+    return clipped(_in_row(repr(value)), most)
 
 
-def _safe(text: str) -> str:
-    """Shorten text, and escape characters that cannot be printed."""
-    text = text[:MAX_ROW].expandtabs(4)
-    return text if text.isprintable() else "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
+def _in_row(text: str) -> str:
+    return one_line(text, MAX_ROW)
 
 
 def _padded(text: str, width: int) -> str:

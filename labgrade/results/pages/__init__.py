@@ -28,9 +28,8 @@ from labgrade.results.grades import Grade, has_score, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
 from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, unchecked_rules
+from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
-from labrun.report import cut
-from labrun.trials_table import counted
 
 MAX_LOG = 30_000  # characters of a log that a page has
 BINS = 10  # of the distribution of scores

@@ -11,7 +11,7 @@ from urllib.parse import quote
 from labgrade.base.errors import GradingError
 from labgrade.results.grades import Grade, TestGrade, could_not_be_graded, hunt_summary
 from labgrade.results.texts import Message, first_failure
-from labrun.trials_table import counted, shown_seeds
+from labrpc.harness.wording import counted, shown_seeds
 from labwatch import picture
 
 if TYPE_CHECKING:

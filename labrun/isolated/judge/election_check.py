@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from labrun.sanitize import shown
+from labrpc.harness.wording import shown
 from raft.config import LabFailure
 
 

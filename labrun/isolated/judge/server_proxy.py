@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import labrun.isolated.protocol.attributes  # noqa: F401 - registers the class of copies with labgob
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.election_check import ElectionCheck
 from labrun.isolated.judge.quota import Quota
@@ -23,7 +24,6 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.frames import FrameError, sanitized
 from labrun.isolated.protocol.message_schema import stand_in
 from labrun.record import CAUSES
-from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.locate import SolutionError
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.simulated_thread import SimThread

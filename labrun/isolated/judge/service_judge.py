@@ -15,10 +15,10 @@ from types import SimpleNamespace
 from typing import Any
 
 from labrpc.harness.command_summary import Unread
+from labrpc.harness.wording import shown
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.server_proxy import Part, Server
 from labrun.isolated.protocol import frames as wire
-from labrun.sanitize import shown
 from raft.api import ApplyMsg
 from raft.config import LabFailure
 

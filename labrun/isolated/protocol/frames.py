@@ -36,7 +36,7 @@ from typing import Annotated, Any, Literal, get_args
 import msgspec
 
 import labgob
-from labrun.sanitize import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.solution.locate import Solution
 
 __tracebackhide__ = True

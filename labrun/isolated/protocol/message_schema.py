@@ -15,8 +15,8 @@ import typing
 from typing import Any
 
 import labgob
+from labrpc.harness.wording import shown
 from labrun.isolated.protocol import frames as wire
-from labrun.sanitize import shown
 
 _PLAIN = (bool, int, float, str)
 

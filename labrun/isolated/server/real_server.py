@@ -22,11 +22,11 @@ from os import _exit  # the solution's os._exit is another function
 from typing import Any, NoReturn
 
 from labrpc.harness.threads import Stacks
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.isolated.server import fork_server
 from labrun.isolated.server.solution_server import SolutionServer
-from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution import load, locate
 from labrun.watchers.busy_loops import BusyLoopSampler
 

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
+from labrpc.harness.wording import shown
 from labrun.isolated.protocol import frames as wire
-from labrun.sanitize import shown
 
 __tracebackhide__ = True
 

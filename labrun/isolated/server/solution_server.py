@@ -31,13 +31,13 @@ import labgob
 import labrpc
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.threads import Stacks, describe_exception, innermost_line
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun import HOME
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.attributes import copy_of
 from labrun.isolated.protocol.frames import box, look, unbox
 from labrun.isolated.protocol.message_schema import declare
 from labrun.isolated.server.local_classes import describe_missing_class, find_class
-from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.locate import Solution
 
 __tracebackhide__ = True

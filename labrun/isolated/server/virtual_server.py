@@ -28,6 +28,7 @@ from typing import Any, NoReturn
 import msgspec
 
 from labrpc.harness.threads import Stacks
+from labrpc.harness.wording import MAX_TEXT, shown
 from labrun import LAB
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
@@ -35,7 +36,6 @@ from labrun.isolated.protocol.frames import MAX_REPORT
 from labrun.isolated.protocol.turns import MAX_AHEAD, NEVER, Begin, Go, Idle
 from labrun.isolated.server import fork_server
 from labrun.isolated.server.solution_server import SolutionServer
-from labrun.sanitize import MAX_TEXT, shown
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution, SolutionError
 from labrun.trials.simulated_world import (

@@ -10,7 +10,7 @@ from itertools import islice
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
-from labrpc.harness.differences import short_repr
+from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.facts.progress import LAST_PHASE
 from labrun.labs.lab2.model.trial_index import ServiceEvidence
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of

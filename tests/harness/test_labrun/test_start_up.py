@@ -71,7 +71,7 @@ def test_other_projects_do_not_import_the_lab(tmp_path: Path) -> None:
     (tmp_path / "test_other.py").write_text("def test_other(): pass\n")
     modules = set(run(IMPORTED, str(tmp_path)).stdout.rpartition("\n")[0].rpartition("\n")[2].split())
     assert "labrun.plugin" in modules
-    assert not modules & {"labsim", "labwatch", "labrun.report", "raft.config"}
+    assert not modules & {"labgob", "labrpc", "labsim", "labwatch", "labrun.report", "raft.config"}
 
 
 def test_lab_replaces_a_module_raft_in_a_folder_of_its_tree() -> None:

@@ -7,18 +7,11 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labrpc.harness.differences import short_repr
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import short_repr
+from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import (
-    GUESS,
-    MANY_REFUSALS,
-    REACTION_TIME,
-    answered_at,
-    at,
-    by_link,
-    named,
-    where,
-)
+from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, by_link, where
 from labrun.labs.lab2.model.trial_index import Call, Server, TrialIndex
 from labwatch import journal as j
 from labwatch.source.lines import Line

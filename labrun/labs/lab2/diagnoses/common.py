@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import itertools
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
-from labrpc.harness.differences import short_repr
 from labrun.labs.lab2.model.trial_index import Call
-from labwatch import journal as j
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
@@ -31,10 +29,6 @@ def finish(message: str, *, with_guess: bool) -> str:
     return message.replace(GUESS, "") if with_guess else message.partition(GUESS)[0]
 
 
-def at(event: j.Event | None) -> str:
-    return f"{event.time:.3f} s" if event is not None else "an unknown time"
-
-
 def answered_at(call: Call) -> float:
     """The time (s) when the reply arrived, or when the request was sent if no reply arrived."""
     return call.delivered.time if call.delivered else call.sent.time
@@ -46,17 +40,6 @@ def by_link(calls: Iterable[Call]) -> list[list[Call]]:
     for call in calls:
         found[call.sent.server, call.term, call.sent.to].append(call)
     return list(found.values())
-
-
-def named(servers: Iterable[int]) -> str:
-    """Name servers in a sentence: "server 0", or "servers 0, 1 and 2"."""
-    *most, last = map(str, sorted(servers))
-    return f"servers {', '.join(most)} and {last}" if most else f"server {last}"
-
-
-def describe_fields(fields: Mapping[str, object]) -> str:
-    """Describe the fields of a message, as in "Client=7, Seq=2"."""
-    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items()) or "only zero values"
 
 
 def where(line: object) -> str:

@@ -8,8 +8,10 @@ import statistics
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, GUESS, REACTION_TIME, answered_at, at, named, where
+from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, GUESS, REACTION_TIME, answered_at, where
 from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.model.trial_index import Call, TrialIndex
 from labwatch.source import code_patterns

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labrun.labs.lab2.diagnoses.common import answered_at, at, where
+from labrpc.harness.wording import time_of as at
+from labrun.labs.lab2.diagnoses.common import answered_at, where
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns

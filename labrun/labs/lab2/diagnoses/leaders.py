@@ -8,8 +8,9 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, at, by_link
+from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, by_link
 from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch import journal as j
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, at, named
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import time_of as at
+from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT
 from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.model.message_fields import kind_of
 from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex

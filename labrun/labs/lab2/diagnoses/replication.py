@@ -8,9 +8,11 @@ import statistics
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from labrpc.harness.differences import short_repr
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import short_repr
+from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, at, by_link, named
+from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, by_link
 from labrun.labs.lab2.diagnoses.interface import wrong_first_index
 from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
 from labrun.labs.lab2.model.trial_index import Call, TrialIndex

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import at, by_link, named
+from labrun.labs.lab2.diagnoses.common import by_link
 from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch.source.code_places import describe
 

@@ -6,7 +6,8 @@ import bisect
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labrun.labs.lab2.diagnoses.common import GUESS, REACTION_TIME, at
+from labrpc.harness.wording import time_of as at
+from labrun.labs.lab2.diagnoses.common import GUESS, REACTION_TIME
 from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
 from labwatch.source import code_patterns

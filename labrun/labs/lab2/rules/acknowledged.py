@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Call, Cluster
 from labrun.labs.lab2.model.message_fields import Message
-from labrun.labs.lab2.rules.findings import time_of
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j

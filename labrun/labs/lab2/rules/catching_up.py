@@ -10,10 +10,11 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Call, Cluster, Leader
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.applying import Applying
-from labrun.labs.lab2.rules.findings import Findings, time_of
+from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, MAX_ROUND
 from labwatch import journal as j

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Call, Cluster, Leader
 from labrun.labs.lab2.model.message_fields import Message
-from labrun.labs.lab2.rules.findings import Findings, time_of
+from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
 from labwatch import journal as j
 

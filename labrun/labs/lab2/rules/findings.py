@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from labwatch import journal as j
 from labwatch.finding import Broken
 
@@ -46,12 +44,3 @@ class Findings:
 
     def skip_logs(self, what: str) -> None:
         self.unchecked[f"not checked: {what}"] = True
-
-
-def time_of(e: j.Event) -> str:
-    return f"{e.time:.3f} s"
-
-
-def short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= 40 else f"{text[:40]}..."

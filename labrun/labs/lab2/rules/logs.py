@@ -8,9 +8,10 @@ from typing import Any
 
 import msgspec
 
+from labrpc.harness.wording import short_repr, time_of
 from labrun.labs.lab2.model.cluster import Cluster, Entry, Leader
 from labrun.labs.lab2.model.message_fields import Fields, Message
-from labrun.labs.lab2.rules.findings import Findings, short, time_of
+from labrun.labs.lab2.rules.findings import Findings
 from labwatch import journal as j
 
 
@@ -129,8 +130,8 @@ class Logs:
             return
         e = entry.sent
         message = (
-            f"entry {index} of term {entry.term} had the command {short(one)}, and from server {e.server} at "
-            f"{time_of(e)} the command {short(other)} (section 5.3, Figure 3, Log Matching)"
+            f"entry {index} of term {entry.term} had the command {short_repr(one)}, and from server {e.server} at "
+            f"{time_of(e)} the command {short_repr(other)} (section 5.3, Figure 3, Log Matching)"
         )
         self.report("two commands", message, known.sent, e)
 
@@ -151,8 +152,8 @@ class Logs:
         e = entry.sent
         if term > highest and self._differs(first, entry):
             message = (
-                f"server {first.server} applied {short(first.command)} at index {index} at {time_of(first)}, and "
-                f"server {e.server}, leader of the later term {term}, sent {short(entry.command)} there at "
+                f"server {first.server} applied {short_repr(first.command)} at index {index} at {time_of(first)}, and "
+                f"server {e.server}, leader of the later term {term}, sent {short_repr(entry.command)} there at "
                 f"{time_of(e)} (section 5.4, Figure 3, Leader Completeness)"
             )
             self.report("leader lacks a committed entry", message, first, e)

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from labrun.labs.lab2.rules.findings import Findings, time_of
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.rules.findings import Findings
 from labwatch import journal as j
 
 

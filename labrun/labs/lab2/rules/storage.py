@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Cluster, Leader
-from labrun.labs.lab2.rules.findings import Findings, time_of
+from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
 from labwatch import journal as j
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kvraft._harness.operation import Operation
-from labrun.labs.lab2.diagnoses.common import describe_fields
+from labrpc.harness.wording import describe_fields
 from labrun.labs.lab2.diagnoses.pointers import see
 from labrun.labs.lab3.service_index import ServiceIndex, fields_of
 

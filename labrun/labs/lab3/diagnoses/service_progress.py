@@ -13,7 +13,10 @@ from pathlib import Path
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
 from labrpc.harness.threads import ThreadFacts
-from labrun.labs.lab2.diagnoses.common import GUESS, at, describe_fields, named, where
+from labrpc.harness.wording import describe_fields
+from labrpc.harness.wording import named_servers as named
+from labrpc.harness.wording import time_of as at
+from labrun.labs.lab2.diagnoses.common import GUESS, where
 from labrun.labs.lab2.diagnoses.pointers import see, way_to_call
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of

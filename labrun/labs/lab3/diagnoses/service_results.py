@@ -9,8 +9,9 @@ from typing import Any
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
-from labrpc.harness.differences import short_repr
-from labrun.labs.lab2.diagnoses.common import GUESS, at, describe_fields
+from labrpc.harness.wording import describe_fields, short_repr
+from labrpc.harness.wording import time_of as at
+from labrun.labs.lab2.diagnoses.common import GUESS
 from labrun.labs.lab2.diagnoses.pointers import see
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of

@@ -22,11 +22,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labgrade.base.wording import shown
 from labgrade.submissions import find_raft
 from labgrade.submissions.export_names import parse_name, safe_name
 from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
 from labgrade.submissions.submission import Submission, look, take
+from labrpc.harness.wording import one_line
 from labrun import HOME
 from labrun.solution.load import loaded
 from labrun.solution.locate import find
@@ -830,8 +830,8 @@ def test_safe_name_and_shown_accept_any_text(text: str) -> None:
     assert name[0] not in "-.=+@"
     assert name[-1] not in ". "
     assert safe_name(name) == name
-    assert shown(text).isprintable()
-    shown(text).encode()
+    assert one_line(text).isprintable()
+    one_line(text).encode()
 
 
 @settings(deadline=None, derandomize=True)

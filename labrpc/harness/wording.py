@@ -1,0 +1,117 @@
+"""Shorten, escape, count and list things for messages.
+
+Text from a solution may have any size and content, so it passes through `shown` or `one_line` where it enters.
+
+The modules that pytest loads in every project import this one inside their functions: a project may have a `labrpc` of
+its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Protocol
+
+MAX_TEXT = 2000  # characters
+MAX_NAME = 100  # characters of a name, such as a file's
+MAX_VALUE = 60  # characters of a value that is shown whole
+MAX_LISTED = 10  # names in a list; the others are only counted
+
+# --- shortening and escaping ---
+
+
+def shown(text: str, limit: int = MAX_TEXT) -> str:
+    """Return the text as it can be shown: at most `limit` characters, with unprintable ones except newlines escaped."""
+    text = text[: limit + 1]
+    if not text.isprintable():
+        text = "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text.expandtabs(4))
+    return text if len(text) <= limit else f"{text[: limit - 4]} ..."
+
+
+def one_line(text: str, limit: int = MAX_NAME) -> str:
+    """Return the text as `shown` does, with newlines escaped, too."""
+    return shown(text[: limit + 1].replace("\n", "\\n"), limit)
+
+
+def clipped(text: str, limit: int) -> str:
+    """Return the first `limit` characters of a text, with dots for the rest."""
+    return text if len(text) <= limit else f"{text[:limit]}..."
+
+
+def cut(text: str, most: int) -> str:
+    """Remove the middle of a text that is longer than `most` characters."""
+    if len(text) <= most:
+        return text
+    half = most // 2
+    return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
+
+
+def short_text(text: str) -> str:
+    """Return the text of a value; of a long one, its beginning and its length."""
+    return text if len(text) <= MAX_VALUE else f"{text[:20]}... of {len(text)} characters"
+
+
+def short_repr(value: object) -> str:
+    return repr(short_text(value)) if isinstance(value, str) else short_text(repr(value))
+
+
+def short_end(text: str) -> str:
+    """Return the repr of a text that grows at its end; of a long one, its end and its length."""
+    return repr(text) if len(text) <= MAX_VALUE else f"...{text[-MAX_VALUE:]!r} of {len(text)} characters"
+
+
+def shown_path(path: Path) -> str:
+    """Return a path of the user's own: relative, if it lies in the current folder."""
+    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
+
+
+# --- counting and listing ---
+
+
+def counted(number: int, noun: str, plural: str = "") -> str:
+    """Count things: "1 trial", "20 trials", or with a `plural` "2 entries"."""
+    return f"1 {noun}" if number == 1 else f"{number} {plural or noun + 's'}"
+
+
+def joined(words: Iterable[object], last_word: str = "and") -> str:
+    """Join all words as a sentence does: "a", "a and b", "a, b and c". "" for none."""
+    *most, last = [str(word) for word in words] or [""]
+    return f"{', '.join(most)} {last_word} {last}" if most else last
+
+
+def listed(names: Sequence[str], most: int = MAX_LISTED) -> str:
+    """List the first names, each shortened and escaped, and count the others: "a, b and 7 more"."""
+    first = ", ".join(map(one_line, names[:most]))
+    return f"{first} and {len(names) - most} more" if len(names) > most else first
+
+
+def named_servers(servers: Iterable[int]) -> str:
+    """Name servers in a sentence: "server 0", or "servers 0, 1 and 2"."""
+    in_order = sorted(servers)
+    return f"{'server' if len(in_order) == 1 else 'servers'} {joined(in_order)}"
+
+
+def shown_seeds(seeds: Iterable[int]) -> str:
+    """List seeds: "seed 5" or "seeds 5, 7". Of many seeds, list the lowest ones and add "..."."""
+    numbers = [str(seed) for seed in sorted(seeds)]
+    if len(numbers) > MAX_LISTED:
+        numbers[MAX_LISTED:] = ["..."]
+    return f"{'seed' if len(numbers) == 1 else 'seeds'} {', '.join(numbers)}"
+
+
+# --- times and messages ---
+
+
+class Timed(Protocol):
+    @property
+    def time(self) -> float: ...
+
+
+def time_of(event: Timed | None) -> str:
+    """Return the time of an event in a trial, as in "0.605 s"."""
+    return "an unknown time" if event is None else f"{event.time:.3f} s"
+
+
+def describe_fields(fields: Mapping[str, object]) -> str:
+    """Describe the fields of a request or a reply, as in "Client=7, Seq=2"."""
+    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items()) or "only zero values"
