@@ -18,7 +18,8 @@ from typing import Any, Literal
 
 from kvraft._harness.contradictions import Contradiction, find_contradiction, first_contradiction
 from kvraft._harness.linearizability import MAX_STEPS, Result, check
-from kvraft._harness.operation import MAX_TEXT, Operation, by_key
+from kvraft._harness.operation import Operation, by_key
+from labrpc.harness.wording import MAX_VALUE
 
 __all__ = ["Contradiction", "Judgement", "Operation", "describe", "find_contradiction", "first_contradiction", "judge"]
 
@@ -172,4 +173,4 @@ def _explain(operations: Sequence[Operation], result: Result) -> str:
 
 
 def _tail(value: str) -> str:
-    return value if len(value) <= 2 * MAX_TEXT else f"...{value[-2 * MAX_TEXT :]}"
+    return value if len(value) <= 2 * MAX_VALUE else f"...{value[-2 * MAX_VALUE :]}"
