@@ -13,10 +13,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labrun.hunt.habits import SLOWEST, Habits, measure, probe_for
-from labrun.hunt.scenario import ScenarioRun
-from labrun.hunt.situations import Situation, Situations
 from labrun.hunt.steps import Scenario, Step
+from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
+from labrun.labs.lab2.hunt.scenario import ScenarioRun
+from labrun.labs.lab2.hunt.situations import Situation, Situations
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labrun.record import Cause, cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules

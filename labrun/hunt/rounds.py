@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from random import Random
 
 from labrun.hunt.execute import Outcome
-from labrun.hunt.generate import from_pattern, vary
-from labrun.hunt.patterns import Pattern
 from labrun.hunt.steps import Scenario
+from labrun.labs.lab2.hunt.generate import from_pattern, vary
+from labrun.labs.lab2.hunt.patterns import Pattern
 
 FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
 

@@ -16,13 +16,13 @@ from dataclasses import dataclass, field, replace
 from random import Random
 
 from labrun.command_line.options import Amount
-from labrun.hunt.boundaries import boundaries_of
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import from_pattern, generate, smaller, vary
-from labrun.hunt.patterns import HARM_OF, patterns_of
 from labrun.hunt.rounds import Rounds, Tries
-from labrun.hunt.situations import Situation
 from labrun.hunt.steps import Scenario
+from labrun.labs.lab2.hunt.boundaries import boundaries_of
+from labrun.labs.lab2.hunt.generate import from_pattern, generate, smaller, vary
+from labrun.labs.lab2.hunt.patterns import HARM_OF, patterns_of
+from labrun.labs.lab2.hunt.situations import Situation
 from labrun.trials.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking

@@ -1,4 +1,4 @@
-"""Scenarios and their steps, as data. labrun.hunt.scenario runs them.
+"""Scenarios and their steps, as data. labrun.labs.lab2.hunt.scenario runs them.
 
 A step is generated without knowing the state of the cluster: "disconnect the second connected server". Servers are
 counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
@@ -22,7 +22,7 @@ EVERY_ROLE = 127
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # the name of a method of ScenarioRun, or of a function in labrun.hunt.waits
+    kind: str  # the name of a method of ScenarioRun, or of a function in labrun.labs.lab2.hunt.waits
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms

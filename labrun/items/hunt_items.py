@@ -26,12 +26,12 @@ from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Outcome, Target
-from labrun.hunt.habits import Habits
-from labrun.hunt.scenario import as_test
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.item_runner import ItemRunner
+from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.scenario import as_test
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
 from labrun.record import NodeId, Record, cause_of
 from labrun.solution.locate import SolutionError

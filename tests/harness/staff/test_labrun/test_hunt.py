@@ -17,15 +17,15 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.boundaries import boundaries_of
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import KINDS, from_pattern, generate, smaller
-from labrun.hunt.patterns import Pattern, busy_service, patterns_of
 from labrun.hunt.rounds import Rounds
-from labrun.hunt.scenario import MAX_COMMANDS
 from labrun.hunt.search import Hunt
-from labrun.hunt.situations import Arrival
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
+from labrun.labs.lab2.hunt.boundaries import boundaries_of
+from labrun.labs.lab2.hunt.generate import KINDS, from_pattern, generate, smaller
+from labrun.labs.lab2.hunt.patterns import Pattern, busy_service, patterns_of
+from labrun.labs.lab2.hunt.scenario import MAX_COMMANDS
+from labrun.labs.lab2.hunt.situations import Arrival
 from labrun.parts import PARTS
 from labrun.solution import locate
 from labrun.solution.service import find_service

@@ -12,16 +12,16 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.boundaries import boundaries_of, pattern_for
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.generate import from_pattern
-from labrun.hunt.patterns import Pattern, patterns_of
-from labrun.hunt.phrases import requests, stored
 from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
-from labrun.hunt.scenario import as_test
 from labrun.hunt.search import Hunt
-from labrun.hunt.situations import Boundary
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
+from labrun.labs.lab2.hunt.boundaries import boundaries_of, pattern_for
+from labrun.labs.lab2.hunt.generate import from_pattern
+from labrun.labs.lab2.hunt.patterns import Pattern, patterns_of
+from labrun.labs.lab2.hunt.phrases import requests, stored
+from labrun.labs.lab2.hunt.scenario import as_test
+from labrun.labs.lab2.hunt.situations import Boundary
 from labrun.solution import locate
 from staff.support.paths import SOLUTIONS
 from support.fork_server import run_module

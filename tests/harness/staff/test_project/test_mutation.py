@@ -11,9 +11,9 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.command_line.options import Amount
-from labrun.hunt import patterns
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.generate import from_pattern
+from labrun.labs.lab2.hunt import patterns
+from labrun.labs.lab2.hunt.generate import from_pattern
 from staff.tools.mutation import explanations, report, steps
 from staff.tools.mutation.changes import add_probes, find_changes
 from staff.tools.mutation.judgements import FOLDER, Judgement, read_judgements

@@ -3,7 +3,7 @@
 `ScenarioRun` chooses a step's servers in the running cluster, and executes lines of Python which are later printed
 unchanged. A step that is impossible at its time, such as a restart without a crashed server, has no lines.
 
-A step whose kind begins with `await_` sleeps until the cluster is in a state (labrun.hunt.waits), or until a limit
+A step whose kind begins with `await_` sleeps until the cluster is in a state (waits.py), or until a limit
 that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly.
 """
 
@@ -16,10 +16,10 @@ from collections.abc import Callable, Iterable, Iterator
 from types import CodeType
 from typing import NamedTuple
 
-from labrun.hunt.habits import Habits
-from labrun.hunt.situations import Situations
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
-from labrun.hunt.waits import WAITS
+from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.situations import Situations
+from labrun.labs.lab2.hunt.waits import WAITS
 from labrun.parts import is_service_test
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from labrpc.harness.delays import MAX_SERVICE_HOLD
-from labrun.hunt.cluster_view import Call, ClusterView, agreed_length
+from labrun.labs.lab2.hunt.cluster_view import Call, ClusterView, agreed_length
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
 from raft.config import SnapShotInterval

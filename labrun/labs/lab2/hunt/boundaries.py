@@ -13,8 +13,9 @@ import itertools
 from collections.abc import Callable, Iterator
 from random import Random
 
-from labrun.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT, Pattern
-from labrun.hunt.phrases import (
+from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT, Pattern
+from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
     applied,
     beats,
@@ -27,8 +28,7 @@ from labrun.hunt.phrases import (
     stored,
     timed_out,
 )
-from labrun.hunt.situations import Boundary, Position
-from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.situations import Boundary, Position
 from raft.config import SnapShotInterval
 
 OFFSETS = (-1, 0, 1)

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from labrpc.harness.wording import named_servers
-from labrun.hunt.cluster_view import ClusterView, Log, Server
 from labrun.hunt.steps import WAIT, Step
+from labrun.labs.lab2.hunt.cluster_view import ClusterView, Log, Server
 
 ELECTION_LIMIT = Step("wait", timeouts=6)
 TIMEOUT_LIMIT = Step("wait", timeouts=2)

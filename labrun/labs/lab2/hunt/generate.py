@@ -1,7 +1,7 @@
 """Random scenarios, variants of an interesting scenario, and smaller variants of one that fails.
 
 Each random scenario omits some kinds of steps (swarm testing). A bug that needs two crashes close together is then
-found by scenarios that consist mostly of crashes. Other scenarios are built around a pattern (labrun.hunt.patterns).
+found by scenarios that consist mostly of crashes. Other scenarios are built around a pattern (patterns.py).
 
 `smaller` yields the greatest reductions first: fewer servers, then half of the steps, a quarter, and so on down to
 single steps, and at last simpler single steps. The caller continues with the first variant that still fails, until none
@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from random import Random
 
-from labrun.hunt.patterns import Pattern, patterns_of
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.labs.lab2.hunt.patterns import Pattern, patterns_of
 
 SERVERS = (3, 3, 3, 3, 3, 4, 5, 5, 5, 7)
 PAUSES = (

@@ -12,7 +12,8 @@ from random import Random
 from typing import NamedTuple
 
 from labrun.hunt.execute import Outcome
-from labrun.hunt.phrases import (
+from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
     applied,
     beats,
@@ -26,8 +27,7 @@ from labrun.hunt.phrases import (
     timed_out,
     timeouts,
 )
-from labrun.hunt.situations import Arrival, Situation
-from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.situations import Arrival, Situation
 
 SNAPSHOT = 11  # so many commands make the services take a snapshot
 FIRST_SNAPSHOT, SECOND_SNAPSHOT = 9, 19  # the last indices of their first two

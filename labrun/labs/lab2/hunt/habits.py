@@ -12,8 +12,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from labrun.hunt.cluster_view import kind_of_request
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
+from labrun.labs.lab2.hunt.cluster_view import kind_of_request
 from labrun.labs.lab2.model.message_fields import Recognised, Vocabulary, kind_of
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j

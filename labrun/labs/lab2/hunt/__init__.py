@@ -1,0 +1,1 @@
+"""The scenarios of hunts in lab 2."""
