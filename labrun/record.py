@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 import traceback
+import zlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
@@ -19,9 +20,11 @@ import pytest
 
 from labrun import released_names
 from labrun.parts import PART_PATTERN
+from labrun.trial_id import Key
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
+MAX_FILE_NAME = 100  # characters of a test's name
 LAB_WARNING = "warning: term changed"  # begins the lab's only warning
 
 Cause = Literal[
@@ -57,7 +60,7 @@ class Record:
     """One trial of one lab test."""
 
     nodeid: str  # as pytest names the test
-    test: str  # "TestReElection2A"
+    test: str  # its name (labrun.trial_id), such as "TestReElection2A"
     trial: int  # from 0 on
     seed: int  # of this trial
     mode: Mode
@@ -102,9 +105,19 @@ class Record:
         return [line for line in map(str.strip, self.lines) if line.startswith("warning: ")]
 
     @property
+    def key(self) -> Key:
+        return Key(self.test, self.trial)
+
+    @property
     def file_name(self) -> str:
-        """The name of the trial's files in a report, without their extensions."""
-        return f"{self.test}-seed{self.seed}"
+        """The name of the trial's files in a report, without their extensions.
+
+        If the test's name does not suit a file, a checksum stands for the characters that are left out.
+        """
+        name = "_".join(re.findall(r"\w+", self.test))[:MAX_FILE_NAME]
+        if name != self.test:
+            name += f"-{zlib.crc32(self.test.encode(errors='replace')):08x}"
+        return f"{name}-seed{self.seed}"
 
     @property
     def kind(self) -> Kind:

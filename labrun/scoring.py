@@ -9,7 +9,7 @@ Results of earlier releases can have isolated trials, which count separately: th
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
@@ -32,6 +32,16 @@ class Counted(NamedTuple):
     def of(cls, records: Sequence[Record]) -> Counted:
         passed = [record for record in records if record.passed]
         return cls(len(records), len(passed), any(record.warnings for record in passed))
+
+    @classmethod
+    def sum(cls, counts: Iterable[Counted]) -> Counted:
+        """Add up several summaries."""
+        known, passed, warned = zip(cls(), *counts, strict=True)
+        return cls(sum(known), sum(passed), any(warned))
+
+    @property
+    def failed(self) -> int:
+        return self.known - self.passed
 
 
 NONE = Counted()

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from labrpc.harness.wording import counted, shown_seeds
 from labrun.record import Kind, Record, without_numbers
+from labrun.tally import Tally
 
 LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
 
@@ -22,8 +23,8 @@ def trials_table(records: Iterable[Record]) -> list[str]:
         by_test.setdefault(record.test, []).append(record)
     rows = [("test", "failed", "total", "time (s)", "RPCs", "bytes", "too busy")]
     for test, trials in by_test.items():
-        unjudged = sum(r.cause == "load" for r in trials)
-        failed = sum(not r.passed for r in trials) - unjudged
+        tally = Tally.of(trials)
+        failed, unjudged = tally.count(test).failed, tally.unjudged.get(test, 0)
         seconds = _mean_and_spread([r.seconds for r in trials if r.seconds is not None], 1)
         rpcs = _mean_and_spread([r.rpcs for r in trials if r.rpcs is not None], 0)
         size = _mean_and_spread([r.bytes for r in trials if r.bytes is not None], 0)

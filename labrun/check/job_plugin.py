@@ -13,8 +13,9 @@ from labrun.check.results import Outcome
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.items import RUNNER
+from labrun.items.identities import TRIAL
 from labrun.items.substitute_record import substitute_record
-from labrun.record import NodeId, Record
+from labrun.record import Record
 
 TRIALS, OUTCOMES = "trials.json", "outcomes.jsonl"  # files in the job's folder
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
@@ -51,14 +52,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if only is not None:
         chosen = {}
         for item in items:
-            if (node := _node_of(item)).trial in only.get(node.test, ()):
+            if TRIAL in item.stash and (node := item.stash[TRIAL]).trial in only.get(node.test, ()):
                 chosen[only[node.test].index(node.trial), node.test] = item
         items[:] = [item for _, item in sorted(chosen.items(), key=lambda pair: pair[0][0])]
-
-
-def _node_of(item: pytest.Item) -> NodeId:
-    trial = item.callspec.params.get("make_config", 0) if hasattr(item, "callspec") else 0
-    return NodeId(getattr(item, "originalname", item.name), item.config.option.markexpr, trial)
 
 
 class _Reporter:
@@ -75,7 +71,7 @@ class _Reporter:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Any:
         """Write the outcome after all other plugins, when pytest has passed on the trial's warnings."""
         self._warnings, self._outcome = [], None
-        self._write(Line(crash=substitute_record(item.config, item.nodeid, _node_of(item))))
+        self._write(Line(crash=substitute_record(item.config, item.nodeid, item.stash[TRIAL])))
         result = yield
         outcome = self._outcome and Outcome(**vars(self._outcome) | {"warnings": tuple(self._warnings)})
         self._write(Line(outcome=outcome))
@@ -91,6 +87,4 @@ class _Reporter:
         if hasattr(report, "lab") and not report.skipped:
             hunt = getattr(item.stash[RUNNER], "hunt", None)
             self._outcome = Outcome(report.lab, getattr(report, "lab_message", ""), (), hunt.scenarios if hunt else 0)
-        elif report.failed and self._outcome is None:  # a fixture has failed
-            self._outcome = Outcome(substitute_record(item.config, item.nodeid, _node_of(item), report.longreprtext))
         return report

@@ -10,7 +10,7 @@ from labrun.command_line import shell
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import get_option, words_of
 from labrun.parts import PARTS, SERVICE_PARTS
-from labrun.record import NodeId
+from labrun.trial_id import TrialId
 
 CURRENT_PARTS = {f"3{part[1]}": part for part in PARTS}
 """The lab's part for each of Raft's parts on the current pages."""
@@ -18,10 +18,9 @@ CURRENT_PARTS = {f"3{part[1]}": part for part in PARTS}
 _CURRENT_PART = re.compile(r"3[A-D]\b", re.IGNORECASE)  # alone, or at the end of a test's name
 
 
-def note_for_service_test(config: pytest.Config, nodeid: str) -> str | None:
+def note_for_service_test(config: pytest.Config, trial: TrialId) -> str | None:
     """The line before a test of lab 3 in a run that names a Raft but no service; None for other tests and runs."""
-    node = NodeId.parse(nodeid)
-    if node is None or node.test not in (*names_in_part(node.part), f"TestHunt{node.part}"):
+    if trial.test not in (*names_in_part(trial.part), f"TestHunt{trial.part}"):
         return None
     parts = [part for part in _named_parts(config) if part in SERVICE_PARTS]
     if not parts or get_option(config, "--service") or not (get_option(config, "--raft") or config.getini("raft")):

@@ -12,23 +12,16 @@ from labrun.command_line import shell
 from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import Settings, get_settings
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
-from labrun.record import NodeId
+from labrun.trial_id import TrialId
 
 OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule")
 """The options that change how a trial runs or ends."""
 
 
-def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file: Path) -> str:
-    """The command that repeats one trial of a test in `file`.
-
-    It names the file if the user did. Without a path, pytest runs the lab's own tests (labrun.command_line.collection).
-    """
+def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) -> str:
+    """The command that repeats one trial."""
     words = ["pytest"]
-    if config.args_source is config.ArgsSource.ARGS and not settings.hunt and not file.is_relative_to(TESTS):
-        words += [_relative_path(file, config.invocation_params.dir)]
-    if node.part:
-        words += ["-m", node.part]
-    words += ["--hunt", settings.hunt.word] if settings.hunt else ["-k", node.test]
+    words += ["-m", trial.part, "--hunt", settings.hunt.word] if settings.hunt else _selecting_words(config, trial)
     words += settings.repeatable
     omitted = {"--sim", "--paper"} if settings.hunt else set()  # it implies both
     if settings.sim_check or settings.race_share is not None:  # they imply virtual time
@@ -40,8 +33,23 @@ def repeat_command(config: pytest.Config, settings: Settings, node: NodeId, file
         words += ["--paper"]  # which students' handouts of all releases know
     if config.getini("trials") not in ("", "1") and not settings.hunt:
         words += ["--trials", "1"]
-    words += ["--seed", str(settings.seeds.of(node.trial))]
+    words += ["--seed", str(settings.seeds.of(trial.trial))]
     return shell.join(words)
+
+
+def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
+    """Return the words that select only the test of a trial: -m and -k if they can, and otherwise its address.
+
+    -k gets a path if the user gave one. Without a path, pytest runs the lab's tests (labrun.command_line.collection).
+    """
+    file = config.rootpath / trial.file
+    path = _relative_path(file, config.invocation_params.dir)
+    if not trial.is_found_by_function:
+        return [f"{path}::{trial.in_file}"]
+    words = [path] if config.args_source is config.ArgsSource.ARGS and not file.is_relative_to(TESTS) else []
+    if trial.is_marked:
+        words += ["-m", trial.part]
+    return [*words, "-k", trial.function]
 
 
 def note_about_check(config: pytest.Config) -> str | None:

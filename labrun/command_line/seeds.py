@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 import pytest
 
 from labrun.command_line.options import get_option
 from labrun.record import Record
+from labrun.trial_id import TrialId
 
 MAX_SEED = 2**31
 SAVED_SEED, SAVED_FAILURES = "lab/seed", "lab/failed"  # keys in pytest's cache
@@ -21,8 +22,8 @@ _RANDOM_SEED = pytest.StashKey[int]()
 class Seeds:
     """The seeds of a run's trials.
 
-    `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, `only` names the trials of each
-    test that run.
+    `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, and in a worker of --check or
+    of the grader, `only` has the trials that run, by the name or the address of their test (labrun.trial_id).
     """
 
     first: int
@@ -30,6 +31,15 @@ class Seeds:
 
     def of(self, trial: int) -> int:
         return self.first + trial
+
+    def candidates(self, function: str) -> list[int]:
+        """Return the trials in `only` that may belong to a test function, before pytest has made its cases."""
+        return sorted({trial for test, trials in (self.only or {}).items() if function in test for trial in trials})
+
+    def includes(self, trial: TrialId) -> bool:
+        if self.only is None:
+            return True
+        return any(trial.trial in self.only.get(test, ()) for test in (trial.test, trial.address))
 
 
 def read_seeds(config: pytest.Config) -> Seeds:
@@ -54,19 +64,23 @@ def read_seeds(config: pytest.Config) -> Seeds:
     return Seeds(int(first), failed)
 
 
-def save_seeds(config: pytest.Config, seeds: Seeds, records: Sequence[Record] = ()) -> None:
-    """Save the seed for `--seed last`, and for `--seed failed` the failed trials.
+def save_seeds(
+    config: pytest.Config, seeds: Seeds, selected: Iterable[TrialId] = (), records: Sequence[Record] = ()
+) -> None:
+    """Save the seed for `--seed last`, and for `--seed failed` the failed trials by the addresses of their tests.
 
     These include the trials that this run should have repeated but has not reached.
     """
     cache = getattr(config, "cache", None)
-    if cache:
-        ran = {(record.test, record.trial) for record in records}
-        failed: dict[str, list[int]] = {}
-        for test, trials in (seeds.only or {}).items():
-            failed[test] = [trial for trial in trials if (test, trial) not in ran]
-        for record in records:
-            if not record.passed:
-                failed.setdefault(record.test, []).append(record.trial)
-        cache.set(SAVED_SEED, seeds.first)
-        cache.set(SAVED_FAILURES, {test: trials for test, trials in failed.items() if trials})
+    if not cache:
+        return
+    addresses = {trial.test: trial.address for trial in selected}
+    failed = {addresses.get(test, test): set(trials) for test, trials in (seeds.only or {}).items()}
+    for record in records:
+        trials = failed.setdefault(addresses.get(record.test, record.test), set())
+        if record.passed:
+            trials.discard(record.trial)
+        else:
+            trials.add(record.trial)
+    cache.set(SAVED_SEED, seeds.first)
+    cache.set(SAVED_FAILURES, {test: sorted(trials) for test, trials in failed.items() if trials})

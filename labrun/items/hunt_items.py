@@ -29,12 +29,14 @@ from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
+from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab2.hunt.scenario import as_test
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
-from labrun.record import NodeId, Record, cause_of
+from labrun.record import Record, cause_of
 from labrun.solution.locate import SolutionError
+from labrun.trial_id import TrialId, hunt_of
 from labrun.trials.evidence import Explanation
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
@@ -71,7 +73,9 @@ class HuntFile(pytest.File):
         workers = getattr(self.config, "workerinput", {}).get("workercount", 1)
         for part in ALL_PARTS if is_lab_3_wanted(self.config) else PARTS:
             for k in range(workers):
-                item = HuntItem.from_parent(self, name=f"TestHunt{part}" + (f"[trial{k}]" if workers > 1 else ""))
+                test = hunt_of(part)
+                item = HuntItem.from_parent(self, name=f"{test}[{id_of_trial(k)}]" if workers > 1 else test)
+                item.stash[TRIAL] = TrialId(test=test, trial=k, file=self.path.as_posix(), function=test, part=part)
                 item.add_marker(part)
                 if self.config.pluginmanager.hasplugin("timeout"):
                     item.add_marker(pytest.mark.timeout(0))  # it has its own limit
@@ -98,8 +102,7 @@ class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `execution` is the trial that failed."""
 
     def __init__(self, item: HuntItem) -> None:
-        node = NodeId.parse(item.nodeid)
-        assert node is not None
+        node = item.stash[TRIAL]
         super().__init__(item, node, get_settings(item.config))
         s = self.settings
         service = s.service if node.part in SERVICE_PARTS else None
@@ -249,5 +252,5 @@ class HuntRunner(ItemRunner):
             record = record.changed(story=self._as_test(found.outcome))
         elif self.hunt.scenarios:
             record = record.changed(unchecked=tuple(map(shown, self._target.habits.unchecked)))
-        repeat = repeat_command(self.item.config, s, self.node, self.item.path)
+        repeat = repeat_command(self.item.config, s, self.node)
         return record.changed(seed=self.hunt.seed, repeat=repeat)

@@ -1,6 +1,6 @@
 """Run the test of one pytest item, and report it.
 
-    runner = LabTestRunner(function, trial)  # reads the settings of the run
+    runner = LabTestRunner(function)         # reads the settings of the run
     with runner.active():
         runner.run()                         # raises what the test raises
         runner.report(report, call)          # adds the trial's record to pytest's report
@@ -28,14 +28,15 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
 from labrun.items import interrupted_trials
+from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
-from labrun.parts import ALL_PARTS
-from labrun.record import COSTLY, LAB_WARNING, Kind, NodeId, Record, cause_of, message_of
+from labrun.record import COSTLY, LAB_WARNING, Kind, Record, cause_of, message_of
 from labrun.report import MOST_JOURNALS
 from labrun.solution.locate import find
 from labrun.solution.service import find_service, needs_service
+from labrun.trial_id import TrialId
 from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import Explanation, explain, has_facts
 from labrun.trials.real_time import RealTrial
@@ -64,7 +65,7 @@ class ItemRunner(ABC):
 
     execution: TrialRun  # runs the test function, and keeps what the report needs
 
-    def __init__(self, item: pytest.Item, node: NodeId, settings: Settings) -> None:
+    def __init__(self, item: pytest.Item, node: TrialId, settings: Settings) -> None:
         self.item = item
         self.node = node
         self.settings = settings
@@ -101,7 +102,7 @@ class ItemRunner(ABC):
             unchecked=tuple(map(shown, rules.unchecked)) if rules else (),
             **(vars(figures) if figures else {}),
             elapsed=round(report.duration, 3),
-            repeat=repeat_command(self.item.config, self.settings, self.node, self.item.path),
+            repeat=repeat_command(self.item.config, self.settings, self.node),
             lines=tuple(self.lines),
             warnings=tuple(dict.fromkeys(self.recorded_warnings))[:MAX_WARNINGS],
             remarks=tuple(self.remarks[:MAX_WARNINGS]),
@@ -110,7 +111,7 @@ class ItemRunner(ABC):
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
         """Complete pytest's report of the item's setup, call or teardown. The call's report describes the trial."""
         report.sections = [(title, cut(text, MAX_OUTPUT)) for title, text in report.sections]
-        if report.when != "call":
+        if report.when != "call" or (report.skipped and not hasattr(report, "wasxfail")):
             return
         error = call.excinfo.value if call.excinfo else None
         record = self.record(report, error)
@@ -129,7 +130,7 @@ class ItemRunner(ABC):
             mode=s.mode,
             outcome="failed",
             message="interrupted by Ctrl-C",
-            repeat=repeat_command(config, s, self.node, self.item.path),
+            repeat=repeat_command(config, s, self.node),
         )
         interrupted_trials.save(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
 
@@ -180,22 +181,22 @@ class LabTestRunner(ItemRunner):
 
     item: pytest.Function
 
-    def __init__(self, item: pytest.Function, trial: int) -> None:
-        part = next((marker.name for marker in item.iter_markers() if marker.name in ALL_PARTS), "")
+    def __init__(self, item: pytest.Function) -> None:
         run_settings = get_settings(item.config)
         hunt_marker = item.get_closest_marker("hunt")  # on a test that --hunt has written
         if hunt_marker:
             run_settings = hunt_test_settings(run_settings, hunt_marker)
-        super().__init__(item, NodeId(item.originalname, part, trial), run_settings)
+        super().__init__(item, trial_of(item), run_settings)
         pytest_internals.hide_frames(item, is_library)
         self.execution = self._make_execution(run_settings, self.print_line)
 
     def _make_execution(self, s: Settings, out: Callable[[str], None]) -> TrialRun:
-        what = s.solution, self.item.path, self.node.test, s.seeds.of(self.node.trial), out
+        what = s.solution, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
         service = None
-        if needs_service(self.node.test, [self.item.path]):
+        if needs_service(self.node.function, [self.item.path]):
             service = s.service or find_service("kvraft", self.item.config.rootpath)
         how: dict[str, Any] = {
+            "case": self.node.case,
             "service": service,
             # Real threads always keep their journal, and checking the rules would delay some of them.
             "paper": s.paper_rules != "off" if s.sim or s.isolate else s.paper_rules in ("warn", "fail"),

@@ -6,26 +6,39 @@ import pytest
 
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
-from labrun.record import NodeId, Record
+from labrun.items.failure_text import REPEAT_WITH
+from labrun.record import Cause, Record, message_of
+from labrun.trial_id import TrialId
+
+PROCESS_ENDED = "the process ended while the test ran"
 
 
-def substitute_record(config: pytest.Config, nodeid: str, node: NodeId, failed_setup: str | None = None) -> Record:
-    """Return the record for a fixture's failure with the text `failed_setup`, or else for an ended process."""
+def substitute_record(
+    config: pytest.Config, nodeid: str, trial: TrialId, cause: Cause = "exit", message: str = PROCESS_ENDED
+) -> Record:
+    """Return the record of a failed trial; by default, of one whose process has ended."""
     s = get_settings(config)
     return Record(
         nodeid=nodeid,
-        test=node.test,
-        trial=node.trial,
-        seed=s.seeds.of(node.trial),
+        test=trial.test,
+        trial=trial.trial,
+        seed=s.seeds.of(trial.trial),
         mode=s.mode,
         outcome="failed",
-        cause="exit" if failed_setup is None else "harness",
-        message="the process ended while the test ran" if failed_setup is None else _last_line(failed_setup),
-        repeat=repeat_command(config, s, node, config.rootpath / nodeid.partition("::")[0]),
+        cause=cause,
+        message=message,
+        repeat=repeat_command(config, s, trial),
     )
 
 
-def _last_line(text: str) -> str:
-    from labrpc.harness.wording import shown  # not above: every project loads this module
-
-    return shown(text.strip().rpartition("\n")[2])
+def add_substitute_record(
+    config: pytest.Config, report: pytest.TestReport, trial: TrialId, error: BaseException | None = None
+) -> None:
+    """Complete the report of a trial whose fixture has raised `error`, or else of one whose process has ended."""
+    record = substitute_record(config, report.nodeid, trial)
+    if isinstance(error, pytest.FixtureLookupError):
+        record = record.changed(cause="harness", message=f"fixture {error.argname!r} not found")
+    elif error is not None:
+        record = record.changed(cause="harness", message=message_of(error))
+    report.lab = record  # type: ignore[attr-defined]
+    report.sections = [*report.sections, (REPEAT_WITH, record.repeat)]

@@ -10,7 +10,7 @@ import sys
 import webbrowser
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -23,12 +23,14 @@ from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items import interrupted_trials
 from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
+from labrun.items.identities import Selection, open_channel
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
-from labrun.items.substitute_record import substitute_record
-from labrun.items.trial_tally import TrialTally, list_seeds
+from labrun.items.selected_trials import SelectedTrials, list_seeds
+from labrun.items.substitute_record import add_substitute_record
 from labrun.items.wrapping import wrap, wrap_traceback
-from labrun.record import Kind, NodeId, Record, without_numbers
+from labrun.record import Kind, Record, without_numbers
+from labrun.trial_id import Key
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -44,16 +46,17 @@ class Terminal:
     def __init__(self, config: pytest.Config) -> None:
         self.config = config
         self.report: Report | None = None  # with --report
-        self._tally = TrialTally()
+        self._selected = SelectedTrials(Selection())
+        self._selections: list[Selection] = []  # that the workers of xdist have sent
         self._failure_texts = FailureTexts()
-        self._undecided: dict[str, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
+        self._undecided: dict[Key, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
     @property
     def records(self) -> list[Record]:
-        return self._tally.records
+        return self._selected.records
 
     def show(self, line: str, nodeid: str) -> None:
         """Print a line about the test `nodeid`, in a single run only. It is never captured."""
@@ -105,14 +108,18 @@ class Terminal:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         if existing_settings(self.config):
-            self._tally.expect(item.nodeid for item in session.items)
+            self._selected = SelectedTrials(Selection.of(session.items))
 
     @pytest.hookimpl(optionalhook=True)
-    def pytest_xdist_node_collection_finished(self, ids: list[str]) -> None:
+    def pytest_configure_node(self, node: Any) -> None:
+        open_channel(node, self._selections.append)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self) -> None:
         """Read the settings if there are lab tests, which only the workers of xdist find out."""
-        if not self._has_begun and any(map(NodeId.parse, ids)):
+        if self._selections and not self._has_begun:
             get_settings(self.config)
-            self._tally.expect(ids)
+            self._selected = SelectedTrials(self._selections[0])
             pytest_internals.survive_crashed_workers(self.config)
 
     @pytest.hookimpl(tryfirst=True)
@@ -123,7 +130,8 @@ class Terminal:
             return
         self._has_begun = True
         save_seeds(self.config, s.seeds)
-        self._write_note(note_for_service_test(self.config, nodeid))
+        if trial := self._selected.by_nodeid.get(nodeid):
+            self._write_note(note_for_service_test(self.config, trial))
 
     def _write_note(self, note: str | None) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
@@ -134,11 +142,14 @@ class Terminal:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
         """Count a trial and complete its failure's text before other plugins see the report. Then show the trial."""
         if report.when == "call" or not report.passed:
-            self._tally.settle(report.nodeid)
-        record: Record | None = getattr(report, "lab", None) or self._record_without_trial(report)
+            self._selected.settle(report.nodeid)
+        has_crashed = report.failed and report.when not in ("setup", "call", "teardown")  # a worker of xdist
+        if has_crashed and report.nodeid in self._selected.by_nodeid:
+            add_substitute_record(self.config, report, self._selected.by_nodeid[report.nodeid])
+        record: Record | None = getattr(report, "lab", None)
         if record is None:
             return (yield)
-        is_news = self._tally.is_news(record)
+        is_news = self._selected.is_news(record)
         if is_news:
             self._count(report, record)
         if report.failed:
@@ -148,13 +159,13 @@ class Terminal:
             self._show_trial(report, record)
 
     def _count(self, report: pytest.TestReport, record: Record) -> None:
-        """Add a trial to the tally, and to the files of `--report`."""
-        self._undecided.pop(record.nodeid, None)
+        """Keep a trial's record, and add it to the files of `--report`."""
+        self._undecided.pop(record.key, None)
         if self.report and record.passed and self.config.getoption("dist", "no") == "each":
-            self._undecided[record.nodeid] = report
+            self._undecided[record.key] = report
         elif self.report:
             record = self.report.add(report, record)
-        self._tally.add(record)
+        self._selected.add(record)
 
     def _show_trial(self, report: pytest.TestReport, record: Record) -> None:
         """Print the lines of a single run. With --no-summary, also print the first failed trial of each kind."""
@@ -189,23 +200,12 @@ class Terminal:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         return colour_columns(sections) if reporter and reporter.hasmarkup else sections
 
-    def _record_without_trial(self, report: pytest.TestReport) -> Record | None:
-        """Make the record of a lab test whose process has ended or whose fixtures have failed."""
-        node = NodeId.parse(report.nodeid)
-        s = existing_settings(self.config)
-        if report.outcome != "failed" or report.when in ("call", "teardown") or not node or not s:
-            return None
-        failed_setup = report.longreprtext if report.when == "setup" else None
-        record = report.lab = substitute_record(self.config, report.nodeid, node, failed_setup)  # type: ignore[attr-defined]
-        report.sections = [*report.sections, (REPEAT_WITH, record.repeat)]
-        return record
-
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         if self.report:
             for report in self._undecided.values():
                 self.report.add(report, report.lab)
         if self.records:
-            save_seeds(self.config, get_settings(self.config).seeds, self.records)
+            save_seeds(self.config, get_settings(self.config).seeds, self._selected.trials, self.records)
         elif not session.testscollected:  # also if pytest has refused a marker such as 3C
             self._explain_empty_selection(session.exitstatus)
 
@@ -229,7 +229,7 @@ class Terminal:
         interrupted = interrupted_trials.load(self.config)
         picture = []
         if s and s.picture and (self.records or interrupted):
-            failed_first = sorted(self.records, key=lambda r: (r.passed, self._tally.place_of(r.nodeid)))
+            failed_first = sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))
             picture = [self._open_picture([*(t.picture for t in interrupted), *(r.picture for r in failed_first)])]
         first = self._first_failure(reporter)
         screen = self._fit(first, picture) if first else None
@@ -237,12 +237,16 @@ class Terminal:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
             if s and self.records:
-                shown = changed_reports.enter_context(_one_report_of_each_kind(reporter, s, self._tally))
+                shown = changed_reports.enter_context(_one_report_of_each_kind(reporter, s, self._selected))
                 self._format_reports(reporter, shown, screen)
             yield
         if self.records and all(record.passed for record in self.records):
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
             self._write_note(note_about_check(self.config))
+        if s and not s.check:
+            from labrun.items.unused_options import notes_for_unused_options  # not above: it imports labrpc
+
+            self._write_note("\n".join(notes_for_unused_options(self.config, self._selected.selection.others)))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         self._write_note("\n".join(unchecked_lines(self.records)))
@@ -266,7 +270,7 @@ class Terminal:
         reports = [*reporter.stats.get("failed", []), *reporter.stats.get("error", [])]
         return min(
             (report for report in reports if hasattr(report, "lab") and self.config.option.tbstyle != "no"),
-            key=lambda report: (report.lab.cause == "load", self._tally.place_of(report.nodeid)),
+            key=lambda report: (report.lab.cause == "load", self._selected.place_of(report.lab)),
             default=None,
         )
 
@@ -291,7 +295,7 @@ class Terminal:
                 report.sections = self._formatted([s for s in report.sections if s[0] not in repeated])
                 report.longrepr = wrap_traceback(report.longrepr, width) if self._is_terminal else report.longrepr
         for warning in reporter.stats.get("warnings", []):
-            if self._is_terminal and NodeId.parse(warning.nodeid or ""):
+            if self._is_terminal and warning.nodeid in self._selected.by_nodeid:
                 warning.message = "\n".join(wrap(warning.message, width - 2))  # pytest indents it
 
     def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
@@ -301,7 +305,7 @@ class Terminal:
 
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
-        missing = self._tally.describe_missing(s.seeds)
+        missing = self._selected.describe_missing(s.seeds)
         rows = 1 + len({record.test for record in self.records})  # sentences follow them
         for n, line in enumerate([*trials_table(self.records), *missing, "", *repeat_lines(self.records)]):
             reporter.write_line(line if n < rows else self._wrapped(line))
@@ -331,11 +335,11 @@ def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: Las
 
 @contextlib.contextmanager
 def _one_report_of_each_kind(
-    reporter: pytest.TerminalReporter, s: Settings, tally: TrialTally
+    reporter: pytest.TerminalReporter, s: Settings, selected: SelectedTrials
 ) -> Iterator[list[pytest.TestReport]]:
     """Let pytest print a full report only for the first failure of each kind, and yield these reports."""
     failed = reporter.stats.get("failed", [])
-    shown = _first_of_each_kind(sorted(failed, key=lambda report: tally.place_of(report.nodeid)))
+    shown = _first_of_each_kind(sorted(failed, key=lambda report: selected.place_of(getattr(report, "lab", None))))
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)

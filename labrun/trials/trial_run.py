@@ -67,6 +67,7 @@ class TrialRun(ABC):
     seed: int
     out: Callable[[str], None]  # receives the lab's lines
     _: KW_ONLY
+    case: str = ""  # pytest's id of the test's parameters
     paper: bool = False  # whether to check the paper's rules during the trial
     paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
     extended_rules: ExtendedRules = "count"
@@ -84,7 +85,7 @@ class TrialRun(ABC):
     @property
     def streams(self) -> str:
         """The prefix of the names of the trial's random streams, as in `random.Random(f"{streams}:network")`."""
-        return f"{self.seed}:{self.test}"
+        return f"{self.seed}:{self.test}{self.case}"
 
     @property
     def harness(self) -> tuple[str, ...]:

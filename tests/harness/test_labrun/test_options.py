@@ -9,7 +9,6 @@ import sys
 import unicodedata
 from collections.abc import Callable
 from fnmatch import fnmatchcase
-from pathlib import Path
 
 import pytest
 
@@ -17,8 +16,8 @@ from conftest import ISOLATE, QUICK_TEST, REPOSITORY, Lab, needs_fork, needs_who
 from labrun import TESTS, record, trials_table
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
-from labrun.record import NodeId
 from labrun.solution import load, locate
+from labrun.trial_id import TrialId
 from support.fork_server import run_module
 
 Configure = Callable[..., pytest.Config]
@@ -336,8 +335,10 @@ def test_command_line_overrides_ini_settings(lab: Lab) -> None:
 )
 def test_repeat_command_contains_all_relevant_options(configure: Configure, args: str, command: str) -> None:
     config = configure("--seed=5", *args.split())
-    node, file = NodeId("TestDraws2A", "2A", 2), Path("test_quick.py").absolute()
-    assert repeat_command(config, get_settings(config), node, file) == command
+    trial = TrialId(
+        test="TestDraws2A", trial=2, file="test_quick.py", function="TestDraws2A", part="2A", is_marked=True
+    )
+    assert repeat_command(config, get_settings(config), trial) == command
 
 
 @needs_whole_lab

@@ -26,7 +26,7 @@ FOLDERS = {
         "picture facts",
     ],
     "labrun": [
-        "check_python lab_files library_folders moved_modules parts record report scoring trials_table version",
+        "check_python lab_files library_folders moved_modules parts record report scoring tally trial_id trials_table version",
         "labs",
         "solution",
         "command_line watchers",

@@ -1,51 +1,56 @@
-"""The trials of a run: one record for each trial that has ended, and the trials that have not run."""
+"""The trials that a run has selected: the record of each one that has ended, and those that have not run."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from labrun.command_line.seeds import Seeds
-from labrun.record import NodeId, Record
+from labrun.items.identities import Selection
+from labrun.record import Record
+from labrun.trial_id import Key, TrialId
 
 
-class TrialTally:
-    """Counts each trial once, although `--dist each` runs it in every worker. A failure outweighs a pass."""
+class SelectedTrials:
+    """Keeps one record for each trial, although `--dist each` runs it in every worker. A failure outweighs a pass."""
 
-    def __init__(self) -> None:
-        self._records: dict[str, Record] = {}  # by node id
-        self._waiting: dict[str, None] = {}  # the node ids without any report, in their order
-        self._places: dict[str, int] = {}  # by node id: its place in the order of collection
+    def __init__(self, selection: Selection) -> None:
+        self.selection = selection
+        self.by_nodeid = dict(selection.trials)
+        self._records: dict[Key, Record] = {}
+        self._settled: set[str] = set()  # the node ids with an outcome
+        self._places = {trial.key: place for place, (_, trial) in enumerate(selection.trials)}
 
     @property
     def records(self) -> list[Record]:
         return list(self._records.values())
 
-    def expect(self, nodeids: Iterable[str]) -> None:
-        """Note the items that pytest has selected."""
-        self._waiting = dict.fromkeys(nodeids)
-        self._places = {nodeid: place for place, nodeid in enumerate(self._waiting)}
+    @property
+    def trials(self) -> list[TrialId]:
+        return [trial for _, trial in self.selection.trials]
 
-    def place_of(self, nodeid: str) -> int:
-        """The place of an item in the order of collection. The workers of xdist finish in another order."""
-        return self._places.get(nodeid, len(self._places))
+    def place_of(self, record: Record | None) -> int:
+        """The place of a trial in the order of collection. The workers of xdist finish in another order."""
+        last = len(self._places)
+        return last if record is None else self._places.get(record.key, last)
 
     def settle(self, nodeid: str) -> None:
         """Note that an item has an outcome. A skipped one has no record."""
-        self._waiting.pop(nodeid, None)
+        self._settled.add(nodeid)
 
     def is_news(self, record: Record) -> bool:
         """Whether a record is the first of its trial, or the first failure."""
-        known = self._records.get(record.nodeid)
+        known = self._records.get(record.key)
         return known is None or (known.passed and not record.passed)
 
     def add(self, record: Record) -> None:
-        self._records[record.nodeid] = record
+        self._records[record.key] = record
 
     def describe_missing(self, seeds: Seeds) -> list[str]:
         """Name the trials that have not run. Tests that lack the same seeds share a line."""
         trials: dict[str, list[int]] = {}
-        for node in filter(None, map(NodeId.parse, self._waiting)):
-            trials.setdefault(node.test, []).append(seeds.of(node.trial))
+        for nodeid, trial in self.selection.trials:
+            if nodeid not in self._settled:
+                trials.setdefault(trial.test, []).append(seeds.of(trial.trial))
         tests: dict[tuple[int, ...], list[str]] = {}
         for test, missing in trials.items():
             tests.setdefault(tuple(missing), []).append(test)

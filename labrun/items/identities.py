@@ -1,0 +1,117 @@
+"""Take the identity of each trial (labrun.trial_id) from its pytest item, and pass it to the controller of xdist."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrun import TESTS
+from labrun.command_line import pytest_internals
+from labrun.command_line.settings import FIXTURE
+from labrun.labs import PARTS, part_of_test
+from labrun.trial_id import TrialId, choose_names
+
+TRIAL = pytest.StashKey[TrialId]()
+"""The key under which an item keeps its identity. An item without it is no trial of the lab."""
+
+FIXTURE_MODULE = "labrun.plugin"
+_CHANNEL = "lab_selection"  # a key in the `workerinput` of xdist
+
+
+@dataclass
+class Selection:
+    """The items that pytest is going to run."""
+
+    trials: list[tuple[str, TrialId]] = field(default_factory=list)  # with their node ids, in pytest's order
+    others: list[str] = field(default_factory=list)  # the names of the tests without the lab's fixture
+
+    @classmethod
+    def of(cls, items: Sequence[pytest.Item]) -> Selection:
+        return cls(
+            [(item.nodeid, item.stash[TRIAL]) for item in items if TRIAL in item.stash],
+            [item.name for item in items if TRIAL not in item.stash],
+        )
+
+
+def has_lab_fixture(user: pytest.Collector | pytest.Metafunc | pytest.Function) -> bool:
+    """Whether `make_config` is the lab's fixture, and not another one of the same name."""
+    return pytest_internals.fixture_module(user, FIXTURE) == FIXTURE_MODULE
+
+
+def id_of_trial(trial: int) -> str:
+    """Return the piece that a trial adds to the id of its item's parameters."""
+    return f"trial{trial}"
+
+
+def identify(collected: Sequence[pytest.Item], selected: Sequence[pytest.Item]) -> None:
+    """Give an identity to the lab tests among the `selected` items. `collected` also has the deselected ones."""
+    trials = {
+        item: _read_identity(item) for item in collected if isinstance(item, pytest.Function) and has_lab_fixture(item)
+    }
+    chosen = {item: trials[item] for item in selected if item in trials}
+    of_lab = [trial for item, trial in chosen.items() if _is_labs_own(item)]  # their names never change
+    names = choose_names(chosen.values(), of_lab)
+    tests = {trial.address: trial for trial in trials.values()}
+    is_found = {address: _is_found_by_function(tests[address], list(tests.values())) for address in names}
+    for item, trial in chosen.items():
+        item.stash[TRIAL] = replace(trial, test=names[trial.address], is_found_by_function=is_found[trial.address])
+
+
+def trial_of(item: pytest.Function) -> TrialId:
+    """Return the identity of a lab test, even if the test asks for the fixture only while it runs."""
+    if TRIAL not in item.stash:
+        item.stash[TRIAL] = _read_identity(item)
+    return item.stash[TRIAL]
+
+
+def _read_identity(item: pytest.Function) -> TrialId:
+    trial = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
+    case = item.name.removeprefix(item.originalname)
+    pieces = case[1:-1].split("-")
+    if trial is not None and id_of_trial(trial) in pieces:
+        pieces.remove(id_of_trial(trial))
+        case = f"[{'-'.join(pieces)}]" if pieces else ""
+    markers = [marker.name for marker in item.iter_markers()]
+    part = part_of_test(item.path, item.originalname, markers)
+    root = item.config.rootpath
+    return TrialId(
+        test=item.originalname + case,
+        trial=trial or 0,
+        file=(item.path.relative_to(root) if item.path.is_relative_to(root) else item.path).as_posix(),
+        classes=tuple(node.name for node in item.listchain() if isinstance(node, pytest.Class)),
+        function=item.originalname,
+        case=case,
+        part=part,
+        is_marked=part in markers,
+    )
+
+
+def _is_labs_own(item: pytest.Item) -> bool:
+    return item.path.parent == TESTS and any(item.path.name == part.file for part in PARTS.values())
+
+
+def _is_found_by_function(test: TrialId, tests: Sequence[TrialId]) -> bool:
+    """Whether `-k FUNCTION`, with `-m PART` for a marked test, selects no other test. -k searches and ignores case."""
+    if test.case:
+        return False
+    rivals = (other for other in tests if other is not test and (other.part == test.part or not test.is_marked))
+    return not any(test.function.lower() in other.address.lower() for other in rivals)
+
+
+# --- xdist, whose controller gets only node ids ---
+
+
+def open_channel(node: Any, receive: Callable[[Selection], None]) -> None:
+    """Let a worker send its Selection. A thread of execnet calls `receive` with it, before xdist reports the ids."""
+    channel = node.workerinput[_CHANNEL] = node.gateway.newchannel()
+    channel.setcallback(lambda data: receive(msgspec.json.decode(data, type=Selection)))
+
+
+def send_selection(config: pytest.Config, items: Sequence[pytest.Item]) -> None:
+    """Send the items of this worker to the controller."""
+    if channel := getattr(config, "workerinput", {}).get(_CHANNEL):
+        channel.send(msgspec.json.encode(Selection.of(items)))

@@ -1,0 +1,76 @@
+"""Count the verdicts of trials, for the terminal, --check and the grader."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field
+from typing import Literal
+
+from labrun.record import Record
+from labrun.scoring import Counted
+from labrun.trial_id import Key
+
+Verdict = Literal["passed", "warning", "extended warning", "rule", "extended rule", "race", "failure"]
+"""The worst thing in a trial. All but the last have passed the test's own checks, and a policy says what they cost."""
+
+WARNINGS: tuple[Verdict, ...] = ("warning", "extended warning")
+FAILURES: tuple[Verdict, ...] = ("rule", "extended rule", "race", "failure")
+
+
+def verdict_of(record: Record, extended_rules: frozenset[str] = frozenset()) -> Verdict:
+    """Return the verdict of a trial. `extended_rules` names the rules and warnings that a policy may forgive."""
+    if record.passed:
+        kinds = {warning.partition(":")[0] for warning in record.warnings}
+        if not kinds:
+            return "passed"
+        return "extended warning" if kinds <= extended_rules else "warning"
+    if record.cause == "paper":
+        return "extended rule" if extended_rules.issuperset(record.broken_rules or [""]) else "rule"
+    return "race" if record.cause == "race" else "failure"
+
+
+@dataclass
+class Tally:
+    """One verdict for each trial. A trial for which the machine was too busy has none, so it can run again."""
+
+    verdicts: dict[str, dict[int, Verdict]] = field(default_factory=dict)  # by test and trial
+    unjudged: dict[str, int] = field(default_factory=dict)  # by test: how often the machine was too busy
+
+    @classmethod
+    def of(cls, records: Iterable[Record]) -> Tally:
+        tally = cls()
+        for record in records:
+            tally.add(record)
+        return tally
+
+    def add(self, record: Record, extended_rules: frozenset[str] = frozenset()) -> bool:
+        """Count a record, and return whether it was new. The first verdict of a trial stays."""
+        if record.cause == "load":
+            self.unjudged[record.test] = self.unjudged.get(record.test, 0) + 1
+            return True
+        if record.key in self:
+            return False
+        self.verdicts.setdefault(record.test, {})[record.trial] = verdict_of(record, extended_rules)
+        return True
+
+    def __contains__(self, key: Key) -> bool:
+        return key.trial in self.verdicts.get(key.test, ())
+
+    def count(
+        self,
+        test: str,
+        trials: Collection[int] | None = None,
+        *,
+        failures: Collection[Verdict] = FAILURES,
+        warnings: Collection[Verdict] = WARNINGS,
+    ) -> Counted:
+        """Count some trials of a test, or all. `failures` and `warnings` say which verdicts count as such."""
+        verdicts = self.verdicts.get(test, {}).copy()  # other threads may add trials
+        found = Counter(verdicts.values() if trials is None else (verdicts[k] for k in trials if k in verdicts))
+        known = found.total()
+        return Counted(known, known - sum(found[v] for v in failures), any(found[v] for v in warnings))
+
+    def count_all(self) -> Counted:
+        """Count the trials of all tests."""
+        return Counted.sum(map(self.count, list(self.verdicts)))

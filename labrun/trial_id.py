@@ -1,0 +1,77 @@
+"""The identity of a trial, which pytest's runs, --check and the grader share.
+
+A test is one case of a test function: its file, its class, its function and its parameters. Its *address* contains all
+four, as in `mine/test_logs.py::TestLong::test_agrees[5]`. Its *name* is the shortest end of the address that no other
+selected test has, usually just the function. Records, tables and policies use the name. A trial is a test and a number,
+and its seed is the run's first seed plus this number.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+
+class Key(NamedTuple):
+    """A test, by its name or its address, and the number of its trial."""
+
+    test: str
+    trial: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class TrialId:
+    """One trial of one test. labrun.items.identities takes it from pytest's item."""
+
+    test: str  # the test's name
+    trial: int = 0
+    file: str  # with slashes; relative to pytest's rootdir, or absolute if the file lies outside
+    classes: tuple[str, ...] = ()  # around the function, the outermost first
+    function: str
+    case: str = ""  # pytest's id of the parameters, with its brackets
+    part: str = ""
+    is_marked: bool = False  # whether -m selects the test by its part
+    is_found_by_function: bool = True  # whether -k selects only this test by the name of its function
+
+    @property
+    def key(self) -> Key:
+        return Key(self.test, self.trial)
+
+    @property
+    def in_file(self) -> str:
+        """The address without the file."""
+        return "::".join([*self.classes, self.function + self.case])
+
+    @property
+    def address(self) -> str:
+        return f"{self.file}::{self.in_file}"
+
+    @property
+    def possible_names(self) -> tuple[str, ...]:
+        """The names that the test can have, the shortest first."""
+        return self.function + self.case, self.in_file, f"{PurePosixPath(self.file).name}::{self.in_file}", self.address
+
+
+def hunt_of(part: str) -> str:
+    """Return the name under which a part's hunt runs as a test."""
+    return f"TestHunt{part}"
+
+
+def choose_names(tests: Collection[TrialId], privileged: Collection[TrialId] = ()) -> dict[str, str]:
+    """Return the name of each test by its address. The `privileged` tests need to differ only from each other."""
+    users, privileged_users = _count_users(tests), _count_users(privileged)
+    names = {}
+    for rivals, group in ((users, tests), (privileged_users, privileged)):
+        for test in group:
+            free = (name for length, name in enumerate(test.possible_names) if rivals[length, name] == 1)
+            names[test.address] = next(free)
+    return names
+
+
+def _count_users(tests: Collection[TrialId]) -> Counter[tuple[int, str]]:
+    """Count the tests that can have each name, for each length of names."""
+    by_address = {test.address: test for test in tests}
+    return Counter(name for test in by_address.values() for name in enumerate(test.possible_names))
