@@ -7,6 +7,8 @@ import os
 import sys
 from pathlib import Path
 
+from labsim.code_origin import PACKAGE_FOLDERS
+
 NEEDED = ("msgspec", "greenlet", "pytest", "pytest_timeout")
 
 
@@ -19,5 +21,5 @@ def library_folders() -> list[Path]:
     files = [Path(os.path.abspath(spec.origin)) for spec in specs if spec and spec.origin]
     needed = [file.parents[1] if file.name == "__init__.py" else file.parent for file in files]
     searched = [Path(os.path.abspath(entry)) for entry in sys.path]
-    found = [folder for folder in searched if folder in needed or folder.name in ("site-packages", "dist-packages")]
+    found = [folder for folder in searched if folder in needed or folder.name in PACKAGE_FOLDERS]
     return list(dict.fromkeys([*found, *needed]))

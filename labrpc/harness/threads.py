@@ -19,8 +19,8 @@ from __future__ import annotations
 import functools
 import inspect
 import linecache
-import os
 import re
+import sys
 import threading
 import traceback
 from collections.abc import Iterable, Iterator, Mapping
@@ -29,13 +29,11 @@ from itertools import chain
 from types import FrameType, MemberDescriptorType, TracebackType
 from typing import Any, Protocol
 
-import labgob
-import labrpc
 from labrpc.harness.frames import copy_frames
 from labrpc.harness.locks_in_source import locks_at
 
 _GENERATED = "<"  # begins the file names of generated code, such as "<string>" for a dataclass's methods
-_INFRASTRUCTURE = (_GENERATED, *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)))
+_INFRASTRUCTURE = sys.stdlib_module_names | {"labrpc", "labgob"}  # top-level packages
 _MAX_FRAMES = 100  # frames of a thread that are read, the innermost
 _DEFAULT_NAME = re.compile(r"Thread-\d+( \(.*\))?|thread \d+|ThreadPoolExecutor-\d+_\d+|labrpc handler")
 
@@ -177,7 +175,7 @@ class Stacks:
 
     def _lock_at_line(self, thread: Thread) -> tuple[FrameType, str, Any] | None:
         """The lock that the thread's current line takes: the frame, the lock as the source writes it, and the lock."""
-        frames = (f for f in self._frames[thread] if not f.f_code.co_filename.startswith(_INFRASTRUCTURE))
+        frames = (f for f in self._frames[thread] if not _is_infrastructure(f))
         frame = next(frames, None)
         for path in locks_at(frame.f_code, frame.f_lasti).taken if frame else ():
             if frame and (lock := _lock(frame, path)) is not None:
@@ -233,8 +231,14 @@ def _state_of(lock: Any) -> str:
 
 
 def is_of_program(frame: FrameType) -> bool:
-    """Whether a frame is the program's: not a library's or the network's, nor of a module with `__tracebackhide__`."""
-    return _is_visible(frame) and not frame.f_code.co_filename.startswith(_INFRASTRUCTURE)
+    """Whether a frame is the program's: not Python's or the network's, nor of a module with `__tracebackhide__`."""
+    return _is_visible(frame) and not _is_infrastructure(frame)
+
+
+def _is_infrastructure(frame: FrameType) -> bool:
+    """Whether a frame is Python's own or the network's. The module's name tells, wherever the module is installed."""
+    package = str(frame.f_globals.get("__name__")).partition(".")[0]
+    return package in _INFRASTRUCTURE or frame.f_code.co_filename.startswith(_GENERATED)
 
 
 def _is_visible(frame: FrameType) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Iterable, Iterator, Sequence
@@ -87,6 +88,9 @@ def choose_paths(config: pytest.Config) -> list[str]:
     has_tests = not all(map(_has_only_scenarios, selected))
     if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, has_tests):
         return config.args
+    if any(TESTS.is_relative_to(os.path.abspath(path)) for path in config.args):
+        # The lab is installed below a path. pytest would drop its tests as a duplicate, or search the environment.
+        return [*map(str, sorted(files)), str(TESTS)]
     return [*config.args, str(TESTS)]
 
 
@@ -115,13 +119,19 @@ def _asks_for_labs_tests(config: pytest.Config, has_tests: bool) -> bool:
 
 
 def is_part_selected(config: pytest.Config) -> bool:
-    """Whether -m names a part, in the lab's own folder or in one that has a lab test or the ini setting `raft`."""
+    """Whether -m names a part, outside other projects. These have tests, but no lab test and no ini setting `raft`."""
     if not any(part in config.option.markexpr for part in ALL_PARTS):
         return False
     if config.rootpath == HOME:
         return True
     has_paths = config.args_source is config.ArgsSource.ARGS
-    return not has_paths and (bool(config.getini("raft")) or any(_lab_files(config.args)))
+    return not has_paths and (bool(config.getini("raft")) or any(_lab_files(config.args)) or not _has_tests(config))
+
+
+def _has_tests(config: pytest.Config) -> bool:
+    """Whether pytest's usual paths contain a file of tests."""
+    patterns = config.getini("python_files")
+    return any(any(_files_below(Path(path), pattern)) for path in config.args for pattern in patterns)
 
 
 def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> str | None:
@@ -151,10 +161,18 @@ def _selecting_words(expression: str) -> set[str]:
 
 def _lab_files(paths: Sequence[str]) -> Iterator[Path]:
     for path in (Path(path.partition("::")[0]).absolute() for path in paths):
-        for file in path.rglob("*test*.py") if path.is_dir() else [path]:
-            ignored = "site-packages" in file.relative_to(path).parts or any(map(is_harness_folder, file.parents))
+        for file in _files_below(path, "*test*.py") if path.is_dir() else [path]:
+            ignored = any(map(is_harness_folder, file.parents))
             if not ignored and is_lab_file(file) and not is_other_copy(file, paths):
                 yield file
+
+
+def _files_below(folder: Path, pattern: str) -> Iterator[Path]:
+    """Yield the files that match a pattern, without those of an environment in the folder."""
+    from labrun.code_origin import lies_in  # not for the usual runs of other projects
+
+    top = os.path.abspath(folder)
+    return (file for file in Path(top).rglob(pattern) if lies_in(str(file), [top]))
 
 
 def _read(file: Path) -> str:

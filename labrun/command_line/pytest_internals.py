@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import sys
 from collections.abc import Callable, Iterable, Sequence
+from types import CodeType
 from typing import Any
 
 import pytest
+from _pytest.assertion.rewrite import rewrite_asserts
 from _pytest.compat import getfuncargnames
 from _pytest.mark import expression
 
@@ -73,6 +76,29 @@ def fixture_module(user: pytest.Collector | pytest.Metafunc | pytest.Function, n
     else:
         definitions = user.session._fixturemanager.getfixturedefs(name, user)
     return definitions[-1].func.__module__ if definitions else None
+
+
+# --- asserts -------------------------------------------------------------------------------------------------------
+
+
+def stop_rewriting(config: pytest.Config, packages: Iterable[str]) -> None:
+    """Leave the asserts of packages as they are. By itself, pytest rewrites all packages of a plugin's wheel."""
+    hook: Any = config.pluginmanager.rewrite_hook
+    if hasattr(hook, "_must_rewrite"):  # not with --assert=plain
+        hook._must_rewrite.difference_update(packages)
+        hook._marked_for_rewrite_cache.clear()
+
+
+def rewritten_files(config: pytest.Config) -> frozenset[str]:
+    """The paths of the modules whose asserts pytest has rewritten."""
+    return frozenset(map(str, getattr(config.pluginmanager.rewrite_hook, "_rewritten_names", {}).values()))
+
+
+def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:
+    """Compile a module, so that a failed assert shows its values."""
+    tree = ast.parse(source, path)
+    rewrite_asserts(tree, source, path)
+    return compile(tree, path, "exec", dont_inherit=True)
 
 
 # --- output --------------------------------------------------------------------------------------------------------

@@ -23,6 +23,7 @@ import pytest
 
 from labrpc.harness.wording import cut, shown
 from labrun import HOME
+from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
@@ -46,7 +47,6 @@ from labrun.trials.which_half import TRIALS, Half, compare_halves
 from labrun.trials.world_trial import no_output
 from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
-from labsim.scheduler.thread_dump import is_library
 
 if TYPE_CHECKING:
     pass
@@ -302,6 +302,7 @@ class LabTestRunner(ItemRunner):
             lambda make_config: self.item.obj(**others, **({FIXTURE: make_config} if FIXTURE in fixtures else {})),
             others,
             (self.item.cls.__qualname__, vars(self.item.instance)) if self.item.cls is not None else None,
+            pytest_internals.rewritten_files(self.item.config),
         )
 
     def _examine_failure(self, error: Exception) -> None:

@@ -20,14 +20,11 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from labrun.lab_files import HOME
 from labrun.solution import package_names
 from labrun.solution.imports import any_normalization, raft_aliases
 from labrun.solution.locate import FILE_NAMES, SERVICE, Solution, SolutionError, imported_by
 
 __tracebackhide__ = True
-
-IMPORTERS = (f"{HOME / 'labrun'}{os.sep}", f"{HOME / 'labsim'}{os.sep}", "<")  # their frames say nothing to a student
 
 
 @contextlib.contextmanager
@@ -71,7 +68,7 @@ def loaded(solution: Solution) -> Iterator[ModuleType]:
 
 def _is_own(module: ModuleType, solution: Solution) -> bool:
     file = getattr(module, "__file__", None)
-    return file is not None and module.__name__ not in sys.stdlib_module_names and solution.contains(Path(file))
+    return file is not None and solution.contains(Path(file))
 
 
 def _forget(name: str, module: ModuleType, before: ModuleType | None) -> None:
@@ -104,9 +101,11 @@ def _execute(solution: Solution) -> ModuleType:
 
 def load_error(solution: Solution, e: BaseException) -> SolutionError:
     """The error for a solution whose import raised `e`: a line that says what is wrong, then the solution's lines."""
+    from labrun.code_origin import is_users  # not in other projects, which import this module
+
     if "null bytes" in str(e) and (problem := _find_nul_bytes(solution)):
         return SolutionError(f"cannot load the solution: {problem}")
-    frames = [f for f in traceback.extract_tb(e.__traceback__) if not f.filename.startswith(IMPORTERS)]
+    frames = [f for f in traceback.extract_tb(e.__traceback__) if is_users(f.filename)]
     lines = "".join(traceback.format_list(frames) + traceback.format_exception_only(e)).rstrip()
     name = type(e).__name__
     found = re.search(rf"^\S*{name}: (.+)", lines, re.MULTILINE)

@@ -19,16 +19,14 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun.lab_files import HARNESS, HOME, PACKAGES, REFERENCE_RAFT, SERVICE_HARNESS, TESTS
+from labrun.lab_files import HOME, PACKAGES, REFERENCE_RAFT, REFERENCE_SERVICE, TESTS
 
 __tracebackhide__ = True
 
 NAME, SERVICE = "solution", "service"  # the names of modules that are loaded from a file
 FILE_NAMES = (NAME, SERVICE)
 SHIPPED = REFERENCE_RAFT
-HARNESS_FILES = {HOME / f"{name.replace('.', '/')}.py" for name in ("raft.__init__", *HARNESS, *SERVICE_HARNESS)}
-HARNESS_FOLDERS = [TESTS, *(HOME / name for name in (*PACKAGES, "labgrade", "raft/_harness") if name != "raft")]
-PACKAGE_FOLDERS = {"site-packages", "dist-packages"}
+OTHERS_FOLDERS = [TESTS, HOME / "labgrade", REFERENCE_SERVICE.parent]  # with tests and with other solutions
 MAX_NAMES = 1000  # of imported modules that `likely_files` looks for: a submission may import any number
 
 
@@ -67,7 +65,7 @@ class Solution:
         has the rest of the tree beside it, and `myraft/raft.py` may import `myraft.messages`.
         """
         tree = self.home.parent
-        if self.name != NAME or tree.name in PACKAGE_FOLDERS:
+        if self.name != NAME:
             return [self.home]
         return [self.home, tree] if self.home.name == "raft" or _imports_from(self.file, tree) else [self.home]
 
@@ -103,18 +101,16 @@ class Solution:
 
     def owns(self, path: str) -> bool:
         """Whether a file belongs to the solution, or is the shipped Raft, on which a solution may be based."""
-        from labsim.scheduler.thread_dump import is_library  # takes 20 ms, and a process for one server does without
-
-        return Path(path) == SHIPPED or (self.contains(Path(path)) and not is_library(path))
+        return Path(path) == SHIPPED or self.contains(Path(path))
 
     def contains(self, file: Path) -> bool:
-        """Whether a file lies in the solution's folders, and is neither the harness's nor an installed package's."""
-        folder = next((folder for folder in (self.root, *self.folders) if file.is_relative_to(folder)), None)
+        """Whether a file lies in the solution's folders, and is neither the harness's nor a library's."""
+        from labrun.code_origin import is_harness, lies_in  # not in other projects, which import this module
+
         return (
-            folder is not None
-            and not PACKAGE_FOLDERS.intersection(file.relative_to(folder).parts)
-            and file not in HARNESS_FILES
-            and not any(file.is_relative_to(f) and not self.root.is_relative_to(f) for f in HARNESS_FOLDERS)
+            lies_in(str(file), [str(folder) for folder in (self.root, *self.folders)])
+            and not is_harness(str(file))
+            and not any(file.is_relative_to(f) and not self.root.is_relative_to(f) for f in OTHERS_FOLDERS)
         )
 
 

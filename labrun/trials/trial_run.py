@@ -43,6 +43,7 @@ class LabTest:
     function: Callable[[Callable[..., Config]], object] | None = None  # takes make_config
     fixtures: Mapping[str, Any] = field(default_factory=dict)  # the test's arguments besides make_config
     instance: tuple[str, Mapping[str, Any]] | None = None  # if the test is a method: the object's class and attributes
+    rewritten: frozenset[str] = frozenset()  # the files whose asserts pytest has rewritten
 
 
 @dataclass

@@ -29,6 +29,7 @@ from labrun.lab_files import REFERENCE_SERVICE_FILES
 from labrun.record import cause_of
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts
+from labrun.trials.rewritten_asserts import rewriting_asserts
 from labrun.trials.simulated_world import (
     MOVED,
     STATELESS,
@@ -165,7 +166,7 @@ class VirtualTrial(WorldTrial):
             describe=server_of,
             report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
-            compiler=self._recorder.compile if self._recorder else None,
+            compiler=rewriting_asserts(test.rewritten, self._recorder.compile if self._recorder else None),
         )
         world.scheduler.on_busy = self._note_busy_loop
 

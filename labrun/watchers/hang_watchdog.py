@@ -29,11 +29,11 @@ from labrpc.harness import without_kill
 from labrpc.harness.frames import copy_frames
 from labrpc.harness.thread_report import describe_hang
 from labrpc.harness.threads import Stacks
+from labrun.code_origin import is_library
 from labrun.solution.locate import Solution
 from labrun.watchers.interruption import make_interruptible
 from labrun.watchers.open_calls import Call, OpenCalls
 from labsim.scheduler.spin_watchdog import in_debugger
-from labsim.scheduler.thread_dump import is_library
 from raft._harness import cluster, observed_raft, services
 from raft.config import LabFailure, Trial
 

@@ -35,6 +35,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
 
+from labsim.code_origin import count_as_program, lies_in
 from labsim.modules import dataclass_cache
 from labsim.modules.shared_modules import SharedModules
 from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
@@ -99,7 +100,8 @@ class Importer:
 
     def _set_fresh(self, folders: Sequence[Path]) -> None:
         self._folders = folders
-        self._fresh = [os.path.join(_real_path(folder), "") for folder in folders]
+        self._fresh = {_real_path(folder) for folder in folders}
+        count_as_program(folders)
 
     def close(self) -> None:
         """Restore `sys.modules`."""
@@ -228,9 +230,7 @@ class Importer:
         if spec.origin is not None and not isinstance(spec.loader, SourceFileLoader):
             return False
         places = [spec.origin] if spec.origin is not None else spec.submodule_search_locations or []
-        paths = [f"{_real_path(place)}{os.sep}" for place in places]
-        inner = (path[len(folder) :] for path in paths for folder in self._fresh if path.startswith(folder))
-        return any("site-packages" not in path.split(os.sep) for path in inner)
+        return any(lies_in(_real_path(place), self._fresh) for place in places)
 
     def load(self, name: str, path: Path, search: Sequence[Path] = ()) -> ModuleType:
         """Execute a file as module `name`, with submodules in the folders `search`, by default beside it."""

@@ -25,6 +25,7 @@ from random import Random
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
+from labsim.code_origin import is_library
 from labsim.race.access_history import Access, Stack, ThreadState, Variable
 from labsim.race.access_hooks import AccessHooks
 from labsim.race.attributes import attribute, lock_of
@@ -36,7 +37,6 @@ from labsim.race.vector_clocks import ThreadClock, VectorClocks
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.primitives import UNORDERED
 from labsim.scheduler.simulated_thread import SimThread
-from labsim.scheduler.thread_dump import is_library
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

@@ -5,19 +5,12 @@ from __future__ import annotations
 import linecache
 import os
 import sys
-import sysconfig
 from collections.abc import Callable, Iterable, Iterator
-from functools import lru_cache
 from types import CodeType, FrameType
 from typing import NamedTuple, TypeVar
 
+from labsim.code_origin import LABSIM, is_library
 from labsim.scheduler.simulated_thread import SimThread
-
-LABSIM = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
-_LIBRARY = tuple(
-    os.path.join(os.path.realpath(folder), "")
-    for folder in (LABSIM, *map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")))
-)
 
 _BOUNDARIES: list[CodeType] = []
 """The code of the functions that `boundary` has marked."""
@@ -29,12 +22,6 @@ def boundary(function: F) -> F:
     """Mark a function through which the process calls into a world. Its callers do not belong to the program."""
     _BOUNDARIES.append(function.__code__)
     return function
-
-
-@lru_cache(maxsize=4096)
-def is_library(path: str) -> bool:
-    """Whether a source file belongs to the standard library, an installed package or labsim, or does not exist."""
-    return not path or path.startswith("<") or os.path.realpath(path).startswith(_LIBRARY)
 
 
 def frame_of(os_thread: int) -> FrameType | None:
@@ -107,7 +94,7 @@ def _frames_from(frame: FrameType | None) -> Iterator[FrameType]:
 
 
 def _is_labsim(frame: FrameType) -> bool:
-    return frame.f_code.co_filename.startswith(LABSIM)
+    return frame.f_code.co_filename.startswith(LABSIM + os.sep)
 
 
 def _is_hidden(frame: FrameType) -> bool:

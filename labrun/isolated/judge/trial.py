@@ -23,11 +23,13 @@ from labrun.isolated.protocol.processor import one_core
 from labrun.isolated.protocol.turns import Begin
 from labrun.trials.busy_machine import TooBusy as TooBusy
 from labrun.trials.busy_machine import blamed_on_busy_machine
+from labrun.trials.rewritten_asserts import rewriting_asserts
 from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import WorldTrial
 from labrun.watchers.refused_calls import replaced
 from labsim import Endless, World
+from labsim.modules.importer import Compiler
 from labsim.race.report import group_by_line
 from labsim.scheduler.core import NO_LATENCY, Scheduler
 from labwatch import Journal
@@ -67,7 +69,7 @@ class IsolatedTrial(WorldTrial):
     def execute(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises."""
         try:
-            with self.world() as world:
+            with self.world(rewriting_asserts(test.rewritten)) as world:
 
                 def make_config(*args: Any, **kwargs: Any) -> Config:  # pytest shows its name
                     return self.make_config(world, *args, **kwargs)
@@ -79,11 +81,19 @@ class IsolatedTrial(WorldTrial):
             raise self._unelected
 
     @contextmanager
-    def world(self) -> Iterator[World]:
+    def world(self, compiler: Compiler | None = None) -> Iterator[World]:
         """The judge's world. At the end, all processes are ended."""
         wakeups = WAKEUPS if self.virtual else NO_LATENCY
         fresh = [*LAB, self.file.parent]
-        world = World(self.streams, fresh=fresh, keep=self.harness, moved=MOVED, limit=TIME_LIMIT, wakeups=wakeups)
+        world = World(
+            self.streams,
+            fresh=fresh,
+            keep=self.harness,
+            moved=MOVED,
+            limit=TIME_LIMIT,
+            wakeups=wakeups,
+            compiler=compiler,
+        )
         self._observer = self._start_journal(world)
         with replaced(sys, "path", [str(HOME), *sys.path]), self._processes(), world:
             if self.virtual:

@@ -27,12 +27,11 @@ from typing import Any, NoReturn, Protocol
 
 import msgspec
 
-import labgob
 import labrpc
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.threads import Stacks, describe_exception, innermost_line
 from labrpc.harness.wording import MAX_TEXT, shown
-from labrun import HOME
+from labrun.code_origin import is_users
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.attributes import copy_of
 from labrun.isolated.protocol.frames import box, look, unbox
@@ -43,12 +42,6 @@ from labrun.solution.locate import Solution
 __tracebackhide__ = True
 
 LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in raft._harness.cluster
-NOT_THE_STUDENTS = (
-    *(os.path.dirname(str(m.__file__)) for m in (threading, labrpc, labgob)),
-    str(HOME / "labrun" / "isolated"),
-    str(HOME / "labsim"),
-    str(HOME / "raft" / "api.py"),
-)
 
 
 class Judge(Protocol):
@@ -325,7 +318,7 @@ class SolutionServer:
         self, message: Warning | str, category: type[Warning], filename: str, lineno: int, *_: Any, **__: Any
     ) -> None:
         """warnings.showwarning."""
-        if filename.startswith(NOT_THE_STUDENTS):
+        if not is_users(filename):
             filename, lineno = "", 0
         about = [str(getattr(message, name, ""))[:200] for name in ("kind", "cls", "field")]
         self._judge.send(
@@ -413,7 +406,7 @@ def _traceback(e: BaseException, tb: types.TracebackType | None) -> str:
     whole = traceback.TracebackException(type(e), e, tb)
     part: traceback.TracebackException | None = whole
     while part:
-        students = [line for line in part.stack if not line.filename.startswith(NOT_THE_STUDENTS)]
+        students = [line for line in part.stack if is_users(line.filename)]
         part.stack = traceback.StackSummary.from_list(students or part.stack)
         part = part.__cause__ or part.__context__
     return shown("".join(whole.format()), 5 * MAX_TEXT)

@@ -16,7 +16,7 @@ from conftest import REPOSITORY
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", "labgrade"]
 
 FOLDERS = {
-    "labsim": ["errors trace", "scheduler", "race", "modules", "world"],
+    "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
         "message_fields",
         "finding journal recognition",
@@ -26,7 +26,7 @@ FOLDERS = {
         "picture facts",
     ],
     "labrun": [
-        "check_python lab_files library_folders moved_modules parts record report scoring tally trial_id trials_table version",
+        "check_python code_origin lab_files library_folders moved_modules parts record report scoring tally trial_id trials_table version",
         "labs",
         "solution",
         "command_line watchers",
