@@ -15,7 +15,7 @@ can observe a trial in virtual time without using any of that time.
 
 from typing import TYPE_CHECKING, Any
 
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 from labwatch.journal import RING, Journal
 from raft._harness import released_names  # noqa: F401 - the old paths of moved modules
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labwatch.facts.code import Variable
-from labwatch.facts.fact import Fact, describe_place
 from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
+from labwatch.findings.fact import Fact, describe_place
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
 

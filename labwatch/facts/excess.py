@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from itertools import islice, zip_longest
 
 from labrun.labs.lab2.model.trial_index import Call
-from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex
+from labwatch.findings.fact import Fact
 from labwatch.state.recording import Decision, Origin, Owner
 
 IDLE_TIME = 1.0  # s before the failure, in which the lab has counted the RPCs of an idle cluster

@@ -13,7 +13,7 @@ from itertools import islice
 from labrun.labs.lab2.model.trial_index import Call, TrialIndex
 from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
-from labwatch.facts.fact import Fact, describe_change, describe_place
+from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text

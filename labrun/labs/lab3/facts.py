@@ -14,8 +14,8 @@ from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.facts.progress import LAST_PHASE
 from labrun.labs.lab2.model.trial_index import ServiceEvidence
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
-from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex, is_constant
+from labwatch.findings.fact import Fact
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
 

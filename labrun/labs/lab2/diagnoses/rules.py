@@ -12,7 +12,7 @@ from labrun.labs.lab2.diagnoses.interface import start_on_a_follower
 from labrun.labs.lab2.diagnoses.leaders import kept_leading, obeyed_older_leader
 from labrun.labs.lab2.diagnoses.replication import committed_too_early, removed_accepted_entries
 from labrun.labs.lab2.model.trial_index import Call, TrialIndex
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 from labwatch.journal import OfServer
 
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labwatch import journal as j
-from labwatch.facts.fact import Fact
 from labwatch.facts.state_index import StateIndex, describe_request, is_constant, is_opaque
+from labwatch.findings.fact import Fact
 from labwatch.state.recording import Change, Owner, Put
 from labwatch.state.values import Object, Value, value_text
 

@@ -10,10 +10,10 @@ from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labrun.labs.lab2.model.trial_index import Call
 from labwatch import journal as j
 from labwatch.facts.code import Variable
-from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, is_constant, variable_of
-from labwatch.finding import Broken
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import Broken
 from labwatch.state.recording import Change, Owner
 
 SUBJECTS: dict[str, tuple[Name, ...]] = {

@@ -8,9 +8,9 @@ from itertools import islice
 
 from labwatch import journal as j
 from labwatch.facts.code import Variable
-from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, Step, concerns
+from labwatch.findings.fact import Fact
 from labwatch.state.recording import Alias, Change, Origin, Owner
 from labwatch.state.values import ABSENT, Path, path_text
 

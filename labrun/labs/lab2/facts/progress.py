@@ -11,9 +11,9 @@ from itertools import islice
 
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labrun.labs.lab2.model.trial_index import Call
-from labwatch.facts.fact import Fact
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
+from labwatch.findings.fact import Fact
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
 

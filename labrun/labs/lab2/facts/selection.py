@@ -12,9 +12,9 @@ from labrun.labs.lab2.facts.progress import Progress, log_not_trimmed
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.facts.exceptions import state_at_exception
 from labwatch.facts.excess import expired_wait, frequent_rpcs
-from labwatch.facts.fact import Fact, as_lines
 from labwatch.facts.paper_variables import find_variables
 from labwatch.facts.state_index import StateIndex
+from labwatch.findings.fact import Fact, as_lines
 from labwatch.state.recording import Recording
 
 RPC_COUNTS = ("RPCs for election", "RPCs for entries", "RPCs while idle", "RPC bytes")

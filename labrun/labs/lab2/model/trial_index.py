@@ -18,7 +18,7 @@ from labrpc import Loss
 from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 from labwatch.source.code_places import Places
 from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source
 

@@ -52,6 +52,6 @@ from labrun.labs.lab2.rules.findings import EXTENDED_RULES
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 
 __all__ = ["EXTENDED_RULES", "MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]

@@ -21,7 +21,7 @@ from labrun.labs.lab2.rules.terms import Terms
 from labrun.labs.lab2.rules.timers import Timers
 from labrun.labs.lab2.rules.traffic import Traffic
 from labwatch import journal as j
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 
 RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
 """The rules that assume that a plain success acknowledges the entries of its request."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labwatch import journal as j
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 
 EXTENDED_RULES = frozenset(
     {

@@ -10,7 +10,7 @@ from labrun.labs.lab2.model.message_fields.released import released_meaning_of
 from labrun.labs.lab2.model.recognition import recognise
 from labrun.labs.lab2.rules.dispatcher import Dispatcher
 from labwatch import journal as j
-from labwatch.finding import Broken
+from labwatch.findings.finding import Broken
 
 
 class Monitor:

@@ -19,10 +19,10 @@ FOLDERS = {
     "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
         "message_fields",
-        "finding journal recognition",
+        "journal recognition",
         "raft_rules source",
         "state",
-        "views",
+        "findings views",
         "picture facts",
     ],
     "labrun": [

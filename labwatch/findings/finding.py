@@ -1,0 +1,120 @@
+"""A finding about a trial, the families of findings, and the detectors that yield them.
+
+    @detects("split votes", TIMING)
+    def split_votes(trial: TrialIndex) -> Iterator[Finding]:
+        if ...:
+            yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
+
+A lab lists its detectors with causes before their effects. A finding `explains` the kinds and families that follow from
+it, and a later finding of these is left out (labwatch.findings.present).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Generic, Literal, TypeVar
+
+if TYPE_CHECKING:
+    from labwatch.findings.fact import Fact
+    from labwatch.journal import Event
+    from labwatch.source.lines import Line
+
+Certainty = Literal["proved", "warning", "suspected"]
+"""A broken rule is proved. A warning is safe behaviour that no correct solution shows. Only these can cost points."""
+
+
+class Family(Enum):
+    """A group of kinds that have the same place in the chain from a mistake to a failure."""
+
+    PITFALL = auto()  # a Python mistake, whose finding names the line
+    DEFECT = auto()  # a mistake whatever else happened
+    RULE = auto()  # a broken rule of the protocol
+    WRONG_STEP = auto()  # a step that no correct server takes, although no rule proves that
+    WARNING = auto()  # behaviour with which the servers disturb each other
+    SYMPTOM = auto()  # something that should have happened, and did not
+    TIMING = auto()  # a symptom of wrong timeouts
+    STALL = auto()  # the place where the servers stopped making progress
+    HINT = auto()  # waste, which explains no failure
+
+
+PITFALL, DEFECT, RULE, WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT = Family
+
+CONSEQUENCES: dict[Family, Iterable[Family]] = {
+    PITFALL: Family,
+    RULE: (RULE, WRONG_STEP, WARNING, STALL),
+    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL),
+    WARNING: (WARNING, TIMING),
+    SYMPTOM: (SYMPTOM, TIMING),
+    TIMING: (SYMPTOM, TIMING),
+    STALL: (STALL,),
+}
+"""The families that may follow from each finding of a family."""
+
+
+@dataclass(frozen=True)
+class Finding:
+    """Something that a detector has seen in a trial. Without an observation, it only has facts or consequences."""
+
+    observation: str = ""  # true of this trial
+    question: str = ""  # a guess at the mistake
+    _: KW_ONLY
+    kind: str = ""  # a short name, such as "two votes"
+    family: Family = DEFECT
+    certainty: Certainty = "suspected"
+    explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
+    events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
+    variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first
+    places: Sequence[Line | None] = ()  # lines in the functions to look at
+    facts: Sequence[Fact] = ()  # if the detector has read the recording itself
+
+    @property
+    def consequences(self) -> set[str | Family]:
+        """The kinds and families that are not worth showing after this finding."""
+        return {self.kind, *self.explains, *CONSEQUENCES.get(self.family, ())}
+
+    @property
+    def with_kind(self) -> str:
+        """The text of a warning or a hint, as in "needless election: server 2 started ..."."""
+        return f"{self.kind}: {self.observation}"
+
+
+Model = TypeVar("Model", contravariant=True)
+
+
+@dataclass(frozen=True)
+class Detector(Generic[Model]):
+    """A function that looks for one kind of mistake in a model. It yields its most telling finding first."""
+
+    find: Callable[[Model], Iterable[Finding]]
+    kind: str
+    family: Family
+    explains: tuple[str | Family, ...]
+
+    def __call__(self, model: Model) -> Iterator[Finding]:
+        for found in self.find(model):
+            explains = (*self.explains, *found.explains)
+            yield replace(found, kind=found.kind or self.kind, family=self.family, explains=explains)
+
+
+def detects(
+    kind: str, family: Family, *, explains: tuple[str | Family, ...] = ()
+) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
+    """Make a function a detector. Its findings get this family, and this kind unless they have their own."""
+    return lambda find: Detector(find, kind, family, explains)
+
+
+@dataclass(frozen=True)
+class Broken:
+    """A violation of a rule. `events` are the journal numbers of the two events that contradict each other."""
+
+    rule: str  # a short name, such as "two votes"
+    message: str
+    time: float  # s, of the second event
+    events: tuple[int, int]
+
+    @classmethod
+    def of(cls, proved: Finding) -> Broken:
+        first, second = proved.events[0], proved.events[-1]
+        return cls(proved.kind, proved.observation, second.time, (first.number, second.number))
