@@ -91,6 +91,7 @@ class Record:
     broken_rules: tuple[str, ...] = ()  # the short name of each rule in `broken`, such as "two votes"
     facts: tuple[str, ...] = ()  # changes of the servers' fields that explain the failure, each with its line
     remarks: tuple[str, ...] = ()  # warnings that cost no points (--extended-rules list)
+    warning_kinds: tuple[str, ...] = ()  # the kind of each of the `warnings`, such as "needless election"
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

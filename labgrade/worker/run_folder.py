@@ -204,6 +204,7 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
         costly=record.costly and grader,
         repeat=shown(record.repeat),
         warnings=_shown(record.warnings),
+        warning_kinds=_shown(record.warning_kinds),
         remarks=_shown(record.remarks),
         broken=_shown(record.broken),
         broken_rules=_shown(record.broken_rules),

@@ -26,8 +26,8 @@ def flaw_of(record: Record) -> Flaw | None:
         return "extended rule" if EXTENDED_RULES.issuperset(record.broken_rules or [""]) else "rule"
     if not record.passed:
         return "race" if record.cause == "race" else "failure"
-    if kinds := {warning.partition(":")[0] for warning in record.warnings}:
-        return "extended warning" if kinds <= EXTENDED_RULES else "warning"
+    if record.warnings:
+        return "extended warning" if EXTENDED_RULES.issuperset(record.warning_kinds or [""]) else "warning"
     return None
 
 

@@ -155,6 +155,6 @@ def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bo
         outcome.lines, outcome.steps = run.lines, run.step_lines
         outcome.has_missed_a_state, outcome.timed_steps = run.has_missed_a_state, tuple(run.timed_steps)
     if trial.rules:
-        outcome.warnings = {warning.partition(":")[0]: warning for warning in trial.rules.warnings}
+        outcome.warnings = trial.rules.warnings
     outcome.situations = list(trial.situations.seen)
     return outcome

@@ -177,14 +177,14 @@ class HuntRunner(ItemRunner):
 
     def _show_warnings(self, shrunk: Outcome) -> None:
         """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
-        for warning in shrunk.warnings.values():
-            self.warn(warning)
+        for kind, warning in shrunk.warnings.items():
+            self.warn(kind, warning)
         self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
         for line in self._as_test(shrunk).splitlines():
             self.print_line(line)
         for kind, warning in self.hunt.warnings.items():
             if kind not in shrunk.warnings:
-                self.warn(f"in another scenario: {warning}")
+                self.warn(kind, f"in another scenario: {warning}")
 
     def _as_test(self, outcome: Outcome) -> str:
         marker = f"seed={outcome.seed}"

@@ -71,7 +71,7 @@ class ItemRunner(ABC):
         self.settings = settings
         self.lines: list[str] = []  # printed by the lab
         self.caught_warnings: Sequence[warnings.WarningMessage] = ()
-        self.recorded_warnings: list[str] = []
+        self.recorded_warnings: dict[str, str] = {}  # by text: its kind
         self.remarks: list[str] = []
         self.which_half = ""  # the result of --which-half
 
@@ -104,7 +104,8 @@ class ItemRunner(ABC):
             elapsed=round(report.duration, 3),
             repeat=repeat_command(self.item.config, self.settings, self.node),
             lines=tuple(self.lines),
-            warnings=tuple(dict.fromkeys(self.recorded_warnings))[:MAX_WARNINGS],
+            warnings=tuple(self.recorded_warnings)[:MAX_WARNINGS],
+            warning_kinds=tuple(self.recorded_warnings.values())[:MAX_WARNINGS],
             remarks=tuple(self.remarks[:MAX_WARNINGS]),
         )
 
@@ -163,10 +164,13 @@ class ItemRunner(ABC):
         options = "--sim --trials 20" + (", and without --isolate" if s.isolate else "")
         return (f"to see which lines changed the servers' fields, run this test with {options}",)
 
-    def warn(self, warning: str, *, counts: bool = True) -> None:
+    def warn(self, kind: str, warning: str, *, counts: bool = True) -> None:
         """Show a warning about a trial that passed, and keep it in the record. One that `counts` can cost points."""
         self.print_line(f"  warning: {warning}")
-        (self.recorded_warnings if counts else self.remarks).append(warning)
+        if counts:
+            self.recorded_warnings[warning] = kind
+        else:
+            self.remarks.append(warning)
 
     def print_line(self, line: str) -> None:
         """Show a line in the terminal, and keep it for the record."""
@@ -243,7 +247,7 @@ class LabTestRunner(ItemRunner):
             self.caught_warnings = caught
             for w in caught:
                 if w.category.__name__ in RECORDED_WARNINGS:
-                    self.recorded_warnings.append(shown(f"{w.category.__name__}: {w.message}"))
+                    self.recorded_warnings[shown(f"{w.category.__name__}: {w.message}")] = w.category.__name__
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
 
     def _run_and_check(self) -> None:
@@ -257,7 +261,7 @@ class LabTestRunner(ItemRunner):
         if rules := self.rules(failed=False):
             self._warn_of_rules(rules)
         if self.execution.findings.busy_loop:
-            self.warn(shown(self.execution.findings.busy_loop.message))
+            self.warn("busy loop", shown(self.execution.findings.busy_loop.message))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
             for cause in self.explain().causes:
                 self.print_line(f"    likely cause: {cause}")
@@ -287,13 +291,13 @@ class LabTestRunner(ItemRunner):
     def _warn_of_rules(self, rules: RuleCheck) -> None:
         facts = self._facts_of_broken_rule(rules) if rules.broken else ()
         for broken in rules.broken:
-            self.warn(shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
+            self.warn(broken.rule, shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
             for fact in facts if broken is rules.broken[0] else ():
                 self.print_line(f"    {fact}")
-        for hint in rules.monitor.hints if self.settings.paper else ():
+        for hint in rules.hints if self.settings.paper else ():
             self.print_line(f"  paper: hint: {hint}")
-        for warning in rules.warnings:
-            self.warn(warning, counts=rules.counts(warning.partition(":")[0]))
+        for kind, warning in rules.warnings.items():
+            self.warn(kind, warning, counts=rules.counts(kind))
 
     def _lab_test(self) -> LabTest:
         fixtures = pytest_internals.fixture_arguments(self.item)

@@ -10,6 +10,7 @@ from labrun.labs.lab2.rules import EXTENDED_RULES, Monitor
 from labrun.parts import must_save_state
 from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal
+from labwatch.findings.finding import HINT, Finding
 
 __tracebackhide__ = True
 
@@ -54,13 +55,21 @@ class RuleCheck:
         return self._rules
 
     @property
-    def broken(self) -> list[Broken]:
-        return self.monitor.broken
+    def findings(self) -> list[Finding]:
+        return self.monitor.findings
 
     @property
-    def warnings(self) -> list[str]:
-        """Behaviour that is safe, but with which the solution disturbs itself. It never fails a trial."""
-        return self.monitor.warnings
+    def broken(self) -> list[Broken]:
+        return [Broken.of(finding) for finding in self.findings if finding.certainty == "proved"]
+
+    @property
+    def warnings(self) -> dict[str, str]:
+        """By kind: behaviour that is safe, but with which the solution disturbs itself. It never fails a trial."""
+        return {finding.kind: finding.with_kind for finding in self.findings if finding.certainty == "warning"}
+
+    @property
+    def hints(self) -> list[str]:
+        return [finding.with_kind for finding in self.findings if finding.family is HINT]
 
     def counts(self, rule: str) -> bool:
         """Whether a rule or a kind of warning may fail a trial or cost points."""
@@ -82,8 +91,8 @@ class RuleCheck:
     def lines(self) -> list[str]:
         """Lines for the report: each broken rule, warnings and hints."""
         lines = [f"broken: {broken.message} (at {broken.time:.3f} s)" for broken in self.broken]
-        lines += [f"warning: {warning}" for warning in self.warnings]
-        return [*lines, *(f"hint: {hint}" for hint in self.monitor.hints)]
+        lines += [f"warning: {warning}" for warning in self.warnings.values()]
+        return [*lines, *(f"hint: {hint}" for hint in self.hints)]
 
     def check(self) -> None:
         """Raise PaperBroken if a rule is broken, and RuntimeError after an internal error."""

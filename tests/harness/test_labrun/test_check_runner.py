@@ -296,7 +296,8 @@ def test_finding_that_costs_no_points_says_so() -> None:
 def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool) -> None:
     results = Results("version", 1)
     results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
-    results.add(PARTS[0], TESTS, Outcome(record_of("TestY2A", warnings=("constant election timeout: server 0",))))
+    warned = record_of("TestY2A", warnings=("server 0 ...",), warning_kinds=("constant election timeout",))
+    results.add(PARTS[0], TESTS, Outcome(warned))
     policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=counts)
     assert estimate(policy, results, "2A", ["TestX2A", "TestY2A"]).points == (9 if counts else 20)
 

@@ -21,7 +21,7 @@ from labrun.labs.lab2.rules.terms import Terms
 from labrun.labs.lab2.rules.timers import Timers
 from labrun.labs.lab2.rules.traffic import Traffic
 from labwatch import journal as j
-from labwatch.findings.finding import Broken
+from labwatch.findings.finding import Finding
 
 RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
 """The rules that assume that a plain success acknowledges the entries of its request."""
@@ -51,9 +51,10 @@ class Dispatcher:
         }
 
     @property
-    def broken(self) -> list[Broken]:
-        uncertain = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
-        return [broken for rule, broken in self.findings.violations.items() if rule not in uncertain]
+    def found(self) -> list[Finding]:
+        """The findings, without the rules whose assumptions the trial has not confirmed."""
+        unconfirmed = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
+        return [finding for finding in self.findings.first.values() if finding.kind not in unconfirmed]
 
     @property
     def leader(self) -> int | None:

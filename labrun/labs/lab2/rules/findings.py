@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from labwatch import journal as j
-from labwatch.findings.finding import Broken
+from labwatch.findings.finding import HINT, RULE, WARNING, Certainty, Finding
 
 EXTENDED_RULES = frozenset(
     {
@@ -16,28 +18,57 @@ EXTENDED_RULES = frozenset(
 )
 """The rules and kinds of warnings that cost points only if a policy asks for it. Add each new one here."""
 
+VARIABLES: dict[str, tuple[str, ...]] = {
+    "two votes": ("vote",),
+    "vote not saved": ("vote",),
+    "vote for an older log": ("vote", "log"),
+    "two leaders": ("role", "term"),
+    "two leaders in GetState": ("role", "term"),
+    "leader without a majority": ("role",),
+    "leads an old term": ("term", "role"),
+    "older term": ("term",),
+    "commits too early": ("commit", "match"),
+    "applies too early": ("commit", "applied"),
+    "installs an old snapshot": ("applied", "commit", "base"),
+    "log older than its snapshot": ("log", "base"),
+    "loses acknowledged entries": ("log", "base"),
+    "applies again": ("applied", "commit"),
+    "entry not saved": ("log",),
+    "overwrites its log": ("log", "role"),
+    "two commands": ("log",),
+    "leader lacks a committed entry": ("role", "log", "commit"),
+    "older snapshot saved": ("base", "log"),
+}
+"""The paper's variables that a kind of finding is about, the main one first."""
+
 
 class Findings:
-    """The first finding of each kind."""
+    """The first finding of each kind and certainty.
+
+    With `is_certain=False`, a rule or a warning is only suspected. That may explain a failure, and has no other effect.
+    The same holds for the kinds in `ignored`.
+    """
 
     def __init__(self, ignored: frozenset[str]) -> None:
-        self._ignored = ignored  # rules and kinds of warnings
-        self.violations: dict[str, Broken] = {}  # by rule
-        self.warnings: dict[str, str] = {}  # by kind
-        self.hints: list[str] = []
+        self._ignored = ignored
+        self.first: dict[tuple[str, Certainty], Finding] = {}
         self.unchecked: dict[str, bool] = {}  # by text: whether it is about logs
 
-    def report(self, rule: str, message: str, first: j.Event, second: j.Event) -> None:
-        if rule not in self._ignored:
-            self.violations.setdefault(rule, Broken(rule, message, second.time, (first.number, second.number)))
+    def report(self, rule: str, message: str, *events: j.Event, question: str = "", is_certain: bool = True) -> None:
+        """Report a broken rule. The first and the last event contradict each other."""
+        certainty: Certainty = "proved" if is_certain and rule not in self._ignored else "suspected"
+        self._add(Finding(message, question, kind=rule, family=RULE, certainty=certainty, events=events))
 
-    def warn(self, kind: str, text: str) -> None:
-        if kind not in self._ignored:
-            self.warnings.setdefault(kind, f"{kind}: {text}")
+    def warn(self, kind: str, text: str, *events: j.Event, question: str = "", is_certain: bool = True) -> None:
+        certainty: Certainty = "warning" if is_certain and kind not in self._ignored else "suspected"
+        self._add(Finding(text, question, kind=kind, family=WARNING, certainty=certainty, events=events))
 
     def hint(self, kind: str, text: str) -> None:
-        if not any(hint.startswith(kind) for hint in self.hints):
-            self.hints.append(kind + text)
+        self._add(Finding(text, kind=kind, family=HINT))
+
+    def _add(self, finding: Finding) -> None:
+        if (finding.kind, finding.certainty) not in self.first:
+            self.first[finding.kind, finding.certainty] = replace(finding, variables=VARIABLES.get(finding.kind, ()))
 
     def skip(self, what: str) -> None:
         self.unchecked[f"not checked: {what}"] = False

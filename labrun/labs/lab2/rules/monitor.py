@@ -10,7 +10,7 @@ from labrun.labs.lab2.model.message_fields.released import released_meaning_of
 from labrun.labs.lab2.model.recognition import recognise
 from labrun.labs.lab2.rules.dispatcher import Dispatcher
 from labwatch import journal as j
-from labwatch.findings.finding import Broken
+from labwatch.findings.finding import HINT, Broken, Finding
 
 
 class Monitor:
@@ -53,19 +53,24 @@ class Monitor:
         return self._dispatcher
 
     @property
+    def findings(self) -> list[Finding]:
+        """The first finding of each kind and certainty, in the order in which they were found."""
+        return self._checked().found
+
+    @property
     def broken(self) -> list[Broken]:
         """The first violation of each rule, without the rules whose assumptions the trial has not confirmed."""
-        return self._checked().broken
+        return [Broken.of(finding) for finding in self.findings if finding.certainty == "proved"]
 
     @property
     def warnings(self) -> list[str]:
         """The first warning of each kind. Each begins with its kind, as in "needless election: ..."."""
-        return list(self._checked().findings.warnings.values())
+        return [finding.with_kind for finding in self.findings if finding.certainty == "warning"]
 
     @property
     def hints(self) -> list[str]:
         """Inefficient behaviour, and probable but uncertain mistakes."""
-        return self._checked().findings.hints
+        return [finding.with_kind for finding in self.findings if finding.family is HINT]
 
     @property
     def unchecked(self) -> list[str]:

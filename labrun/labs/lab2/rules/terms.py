@@ -138,7 +138,7 @@ class Terms:
         advice = "return the current term, so that an old leader or candidate steps down (Figure 2, Results)"
         for kind, text in self._missing_terms.items():
             if not self._kinds_with_terms:
-                self._findings.hint("no term in replies: ", f"{text}, as all servers do in every reply; {advice}")
+                self._findings.hint("no term in replies", f"{text}, as all servers do in every reply; {advice}")
             elif kind not in self._kinds_with_terms:
                 self._findings.warn("no term in replies", f"{text}, as in every reply to this method; {advice}")
 
@@ -165,4 +165,4 @@ class Terms:
         if self._cluster.virtual:
             self._findings.report("leads an old term", message, newer.event, e)
         else:
-            self._findings.hint(f"server {e.server} may lead an old term: ", message)
+            self._findings.hint(f"server {e.server} may lead an old term", message)

@@ -28,7 +28,7 @@ class Traffic:
                 f"server {e.server} sent server {e.to} {len(times) + 1} heartbeats in the second before {time_of(e)}; "
                 "the lab allows about ten"
             )
-            self._findings.hint("many heartbeats: ", message)
+            self._findings.hint("many heartbeats", message)
         times.append(e.time)
 
     def see_snapshot(self, args: Message, leader: Leader, e: j.Sent) -> None:
@@ -41,4 +41,4 @@ class Traffic:
                 f"server {e.server} sent server {e.to} a snapshot up to index {index} at {time_of(e)}, though "
                 f"server {e.to} had acknowledged index {acknowledged}"
             )
-            self._findings.hint("needless snapshot: ", message)
+            self._findings.hint("needless snapshot", message)

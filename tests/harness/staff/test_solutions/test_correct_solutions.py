@@ -63,7 +63,7 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     assert lines[-1].startswith("  ... Passed --")
     assert trial.findings.busy_loop is None
     assert trial.rules is not None
-    assert trial.rules.warnings == []
+    assert trial.rules.warnings == {}
     has_logs = not test.endswith("2A")
     unchecked = [f"not checked: {UNCHECKED[raft.stem]}"] if has_logs and raft.stem in UNCHECKED else []
     assert trial.rules.monitor.unchecked == unchecked

@@ -168,8 +168,8 @@ def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Fin
                 trial.record_changes(LabTest(), e)
             return _failure(step, trial, caught, e)
     warned = [
-        *trial.rules.warnings,
-        *(hint for hint in trial.rules.monitor.hints if not hint.startswith(copy.true_hints)),
+        *trial.rules.warnings.values(),
+        *(hint for hint in trial.rules.hints if not hint.startswith(copy.true_hints)),
         *([trial.findings.busy_loop.message] if trial.findings.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
