@@ -62,6 +62,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import itertools
 import json
 import math
 import re
@@ -448,6 +449,11 @@ class Journal:
 
     def network(self, mode: str, yes: bool) -> None:
         self._add(Network, mode, yes)
+
+
+def before_clean_up(events: Iterable[Event]) -> Iterator[Event]:
+    """Yield the events up to the clean-up of a trial, which kills all servers."""
+    return itertools.takewhile(lambda event: type(event) is not End, events)
 
 
 def _answer(answer: Any, *kinds: type) -> Iterable[Any]:

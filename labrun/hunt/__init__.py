@@ -6,7 +6,6 @@ that fails is shrunk as long as it still fails in the same way. If none fails, t
 
     steps         scenarios and their steps, as data
     scenario      how steps become lines of a lab test
-    cluster_view  the state of the running cluster, as messages show it
     waits         the states for which steps wait
     habits        the solution's timers and names, with which steps scale their pauses and hold messages
     patterns      sequences of steps for situations that random steps rarely bring about

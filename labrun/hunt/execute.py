@@ -50,7 +50,7 @@ class ScenarioTrial(VirtualTrial):
     def _start_journal(self, world: World) -> Journal | None:
         journal = super()._start_journal(world)
         assert journal is not None
-        journal.listen(self.situations.see, self.situations.view.KINDS)
+        journal.listen(self.situations.see, self.situations.view.kinds)
         return journal
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import islice, zip_longest
 
-from labrun.labs.lab2.model.trial_index import Call
+from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.facts.state_index import StateIndex
 from labwatch.findings.fact import Fact
 from labwatch.state.recording import Decision, Origin, Owner
@@ -21,7 +21,7 @@ def frequent_rpcs(state: StateIndex) -> Iterator[Fact]:
     """The lines that sent the most RPCs, with the lines that started their threads, and the conditions before them."""
     trial = state.trial
     since = state.end - IDLE_TIME if trial.evidence.failure == "RPCs while idle" else 0.0
-    groups: dict[object, list[tuple[Call, Origin]]] = defaultdict(list)
+    groups: dict[object, list[tuple[RaftCall, Origin]]] = defaultdict(list)
     for call in trial.calls.values():
         origin = state.recording.origins.get(call.sent.number)
         is_counted = since <= call.sent.time <= state.end and (call.entries or trial.evidence.failure != "RPC bytes")
@@ -35,7 +35,7 @@ def frequent_rpcs(state: StateIndex) -> Iterator[Fact]:
         yield from filter(None, facts)
 
 
-def _describe_group(state: StateIndex, group: list[tuple[Call, Origin]]) -> Iterator[Fact]:
+def _describe_group(state: StateIndex, group: list[tuple[RaftCall, Origin]]) -> Iterator[Fact]:
     """Describe RPCs of one server and method, which one line has sent in threads that one line has started."""
     (first, _), (last, origin) = group[0], group[-1]
     owner, method = state.raft_of(last.sent), last.sent.request.method.rpartition(".")[2]

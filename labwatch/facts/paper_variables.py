@@ -78,7 +78,7 @@ def _evidence(step: Step, change: Change, elections: Container[tuple[int, int, i
         yield "term", True
     if request:
         yield "term", new == request.term
-    if request and request.kind == "vote" and request.answer.votegranted and new >= 0:
+    if request and request.kind == "vote" and request.reply.votegranted and new >= 0:
         yield "vote", new == request.sent.server
     if request and request.kind == "append":
         yield "commit", new == min(request.commit, request.last) or new == request.commit

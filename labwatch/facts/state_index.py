@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
-from labrun.labs.lab2.model.trial_index import Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
 from labwatch.facts.code import Code, Variable
 from labwatch.findings.fact import Fact, describe_change, describe_place
@@ -32,8 +33,8 @@ class Step:
     """Changes that one thread has made in one owner at once, usually while it held the lock."""
 
     owner: Owner
-    handling: Call | None  # the request, if the thread is in its handler
-    answered: Call | None  # the thread's last Call, if that has returned a reply
+    handling: RaftCall | None  # the request, if the thread is in its handler
+    answered: RaftCall | None  # the thread's last Call, if that has returned a reply
     changes: list[Change] = field(default_factory=list)
 
     def of(self, *variables: Variable) -> list[Change]:
@@ -102,7 +103,7 @@ class StateIndex:
             step.changes.append(change)
         return steps
 
-    def calls_at(self, origin: Origin) -> tuple[Call | None, Call | None]:
+    def calls_at(self, origin: Origin) -> tuple[RaftCall | None, RaftCall | None]:
         """Return a Step's `handling` and `answered`."""
         events = self._rpc_events[origin.ident]
         before = bisect_right(events, origin.event, key=lambda event: event.number)
@@ -240,7 +241,7 @@ class StateIndex:
         found = next((d for d in reversed(decisions[first:last]) if d.line.function in helpers), None)
         return found if found and self.code.variables_read(found.line) else None
 
-    def decision_to_refuse(self, call: Call) -> Decision | None:
+    def decision_to_refuse(self, call: RaftCall) -> Decision | None:
         """The decision that kept a handler from the lines that accept a request, or else its last one."""
         decisions = self.decisions_in_handler(call)
         accepting = self.accepting_lines(call) if call.yes is False else []
@@ -248,9 +249,9 @@ class StateIndex:
         leaving = [decision for decision in decisions if decision.outcome and self.code.leaves(decision.line)]
         return next(reversed(leaving or blocking or decisions), None)
 
-    def accepting_lines(self, call: Call) -> list[Line]:
+    def accepting_lines(self, call: RaftCall) -> list[Line]:
         """The lines that set Success or VoteGranted in the reply to a request."""
-        keys = self.trial.vocabulary.reply_of(call.sent.request).keys
+        keys = call.method.reply.keys
         return self.code.writers((str(keys.get("success") or keys.get("votegranted")),))
 
     def with_reason(self, change: Change, until: float = math.inf) -> Iterator[Fact]:
@@ -260,7 +261,7 @@ class StateIndex:
             handled = next((step.handling for step in self.steps if change in step.changes), None)
             yield from islice(self.with_inputs(decision, f"got {describe_request(handled)}; " if handled else ""), 2)
 
-    def decisions_in_handler(self, call: Call) -> list[Decision]:
+    def decisions_in_handler(self, call: RaftCall) -> list[Decision]:
         origin = self.recording.origins.get(call.began.number) if call.began else None
         if call.began is None or origin is None:
             return []
@@ -318,9 +319,9 @@ class StateIndex:
             yield from self.stalled(owner, writers, since, until)
 
 
-def describe_request(call: Call) -> str:
+def describe_request(call: RaftCall) -> str:
     """Name a request with its terms and indices, as in "RequestVote(Term=3, LastLogIndex=5, ...) of server 1"."""
-    numbers = ((name, getattr(call.message, name.lower())) for name in SHOWN_FIELDS)
+    numbers = ((name, getattr(call.args, name.lower())) for name in SHOWN_FIELDS)
     fields = [f"{name}={value}" for name, value in numbers if value is not None]
     if call.entries:
         fields.append("1 entry" if len(call.entries) == 1 else f"{len(call.entries)} entries")

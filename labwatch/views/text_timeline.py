@@ -42,10 +42,11 @@ import msgspec
 
 import labgob
 from labrpc.harness.wording import clipped, one_line
+from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.message_fields import Message, field_of, kind_of, may_be_prevote
 from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request
 from labrun.labs.lab2.model.server_roles import ServerRoles
-from labrun.labs.lab2.model.trial_index import Call, Evidence, TrialIndex
+from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labwatch import journal as j
 from labwatch.messages import unsent
 from labwatch.source.lines import Source
@@ -87,8 +88,8 @@ class _Repeated:
     results: dict[int, Counter[str]] = field(default_factory=dict)  # by peer: the number of each result
     are_heartbeats: bool = True
 
-    def add(self, call: Call) -> None:
-        self.are_heartbeats &= call.message.entries == []
+    def add(self, call: RaftCall) -> None:
+        self.are_heartbeats &= call.args.entries == []
         self.results.setdefault(call.sent.to, Counter())["ok" if call.delivered else "lost"] += 1
         results = (
             f"{to}: {' and '.join(f'{n} {result}' for result, n in sorted(counts.items(), reverse=True))}"
@@ -166,7 +167,7 @@ class _RowBuilder:
     """Converts events to rows."""
 
     def __init__(
-        self, events: Sequence[j.Event], servers: int, calls: Mapping[int, Call], changes: Iterable[Change]
+        self, events: Sequence[j.Event], servers: int, calls: Mapping[int, RaftCall], changes: Iterable[Change]
     ) -> None:
         self.rows: list[_Row] = []
         self._bars = [" "] * servers
@@ -230,9 +231,9 @@ class _RowBuilder:
         call, kind = self._calls[e.call], kind_of(e.request.method)
         roles = self._roles[e.server]
         before = roles.now
-        roles.sends(e.time, kind, call.message.sent)
+        roles.sends(e.time, kind, call.args.sent)
         change = f"{self._describe_role(e.server)}, " if roles.now is not before else ""
-        commit = call.message.leadercommit or 0
+        commit = call.args.leadercommit or 0
         commits = kind == "append" and commit != self._commit.get(e.server, 0)
         what = _describe_request(call, kind)
         again = not call.delivered and self._lost.get((e.server, e.to)) == what
@@ -259,15 +260,15 @@ class _RowBuilder:
         if call is None or e.reply is None:
             return
         kind = kind_of(call.sent.request.method)
-        if kind == "vote" and may_be_prevote(call.message.sent):
+        if kind == "vote" and may_be_prevote(call.args.sent):
             return
         roles, sender, term = self._roles[e.server], call.sent.server, call.term
         before = roles.now
         if e.server != sender:
-            roles.replies(e.time, kind, call.message.sent, call.answer.sent)
-        if call.answer.votegranted:
+            roles.replies(e.time, kind, call.args.sent, call.reply.sent)
+        if call.reply.votegranted:
             self._add(e, e.server, f"votes for {sender} in term {term}")
-        elif call.kind in ("append", "install") and term and call.answer.term in (None, 0, term):
+        elif call.kind in ("append", "install") and term and call.reply.term in (None, 0, term):
             if e.server != sender and self._leader.get(e.server) != (sender, term):
                 self._leader[e.server] = sender, term
                 self._add(e, e.server, f"follows {sender} in term {term}")
@@ -396,8 +397,8 @@ class _Layout:
         return [f"{' ' * 10 if i else time}{placed(part)}".rstrip() for i, part in enumerate(parts)]
 
 
-def _describe_request(call: Call, kind: str) -> str:
-    request, args = call.sent.request, _with_unsent(call.sent.request.args_type, call.message)
+def _describe_request(call: RaftCall, kind: str) -> str:
+    request, args = call.sent.request, _with_unsent(call.sent.request.args_type, call.args)
     what = _in_row(describe_request(request.method, args))
     if kind == "other":
         return f"{what}{_short(args, MAX_MESSAGE)}"
@@ -406,27 +407,27 @@ def _describe_request(call: Call, kind: str) -> str:
     return " ".join(filter(None, (what, command, describe_log_end(request.method, args))))
 
 
-def _newer_term(call: Call) -> int:
+def _newer_term(call: RaftCall) -> int:
     """Return the receiver's term if it is newer, else 0."""
-    term = call.answer.term or 0
+    term = call.reply.term or 0
     return term if term > (call.term or 0) else 0
 
 
-def _is_plain_heartbeat(call: Call) -> bool:
+def _is_plain_heartbeat(call: RaftCall) -> bool:
     """Return whether this is a heartbeat without effect."""
     return call.kind == "append" and not call.entries and call.yes is not False and not _newer_term(call)
 
 
-def _describe_outcome(call: Call) -> str:
+def _describe_outcome(call: RaftCall) -> str:
     """Return the result of a Call in a few words."""
-    if call.ended is None:
+    if call.returned is None:
         return "no answer"
     request = call.sent.request
-    reply = _with_unsent(request.reply_type, call.answer)
-    said = describe_reply(request.method, call.message.sent, reply) or _short(reply, MAX_MESSAGE)
+    reply = _with_unsent(request.reply_type, call.reply)
+    said = describe_reply(request.method, call.args.sent, reply) or _short(reply, MAX_MESSAGE)
     if call.lost:
-        return f"answer lost ({said})" if call.lost == "reply dropped" else LOST[call.lost]
-    late = call.ended - call.sent.time
+        return f"answer lost ({said})" if call.lost.why == "reply dropped" else LOST[call.lost.why]
+    late = call.returned - call.sent.time
     return f"{said}, {late:.2f} s late" if late > LATE else said
 
 

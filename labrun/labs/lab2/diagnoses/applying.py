@@ -12,19 +12,20 @@ from labrpc.harness.wording import short_repr
 from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, by_link, where
-from labrun.labs.lab2.model.trial_index import Call, Server, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
 from labwatch.source.lines import Line
 
 
 def nothing_applied(trial: TrialIndex) -> Iterator[str]:
     """A server accepted AppendEntries with a LeaderCommit, stayed connected, and never put anything on applyCh."""
-    first: dict[int, Call] = {}  # by server: the first such message
+    first: dict[int, RaftCall] = {}  # by server: the first such message
     nothing = next((call.commit for call in trial.calls_of("append")), 0)  # LeaderCommit before any entry is committed
     for call in trial.calls_of("append"):
         if call.yes and call.commit > nothing and call.delivered:
             first.setdefault(call.sent.to, call)
-    silent: dict[int, Call] = {}
+    silent: dict[int, RaftCall] = {}
     for server, call in sorted(first.items()):
         later = answered_at(call) + 1.0
         state = trial.servers[server]
@@ -90,7 +91,7 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
                 last, expected = index, {index + 1}
 
 
-def _restored_sizes(server: Server, incarnation: int) -> set[int]:
+def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
     """The sizes (bytes) of the snapshots with which an incarnation may have started; 0 stands for none.
 
     The harness copies the saved state shortly after a crash, so a later save of the old instance may be lost.
@@ -145,7 +146,7 @@ def _saving_and_restoring(trial: TrialIndex) -> list[Line | None]:
 def skipped_snapshot(trial: TrialIndex, server: int, incarnation: int, time: float, index: int) -> j.Began | None:
     """The InstallSnapshot that a server had received since its start, and that covers the entries before `index`."""
     for call, began in trial.received("install"):
-        covered = call.message.lastincludedindex
+        covered = call.args.lastincludedindex
         if (call.sent.to, began.incarnation) == (server, incarnation) and began.time <= time and covered == index - 1:
             return began
     return None
@@ -203,7 +204,7 @@ def _ask_for_older_snapshot(trial: TrialIndex, saved: j.Saved, index: int) -> st
     made = (e.time for e in trial.servers[saved.server].made_snapshots if e.index == index)
     if any(0 <= saved.time - time < REACTION_TIME for time in made):
         return f"does Snapshot{where(trial.source.head('Snapshot'))} {question}"
-    installs = (began for call, began in trial.received("install") if call.message.lastincludedindex == index)
+    installs = (began for call, began in trial.received("install") if call.args.lastincludedindex == index)
     if any(began.server == saved.server and 0 <= saved.time - began.time < REACTION_TIME for began in installs):
         return f"does {trial.handler('install')} {question}"
     return f"does every save keep the newest snapshot?{pointers.see(pointers.saves(trial), ' See')}"
@@ -230,7 +231,7 @@ def no_snapshots_sent(trial: TrialIndex) -> Iterator[str]:
     if trial.has_other_methods or "append" in trial.own_fields or any(trial.calls_of("install")):
         return
     for calls in by_link(trial.calls_of("append")):
-        refused: list[Call] = []  # since the last success
+        refused: list[RaftCall] = []  # since the last success
         for call in calls:
             if call.yes:
                 refused.clear()

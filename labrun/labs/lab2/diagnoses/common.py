@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
-from labrun.labs.lab2.model.trial_index import Call
+from labrun.labs.lab2.model.cluster import RaftCall
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
@@ -29,14 +29,14 @@ def finish(message: str, *, with_guess: bool) -> str:
     return message.replace(GUESS, "") if with_guess else message.partition(GUESS)[0]
 
 
-def answered_at(call: Call) -> float:
+def answered_at(call: RaftCall) -> float:
     """The time (s) when the reply arrived, or when the request was sent if no reply arrived."""
     return call.delivered.time if call.delivered else call.sent.time
 
 
-def by_link(calls: Iterable[Call]) -> list[list[Call]]:
+def by_link(calls: Iterable[RaftCall]) -> list[list[RaftCall]]:
     """Group Calls by sender, term and receiver."""
-    found: dict[tuple[int, int | None, int], list[Call]] = defaultdict(list)
+    found: dict[tuple[int, int | None, int], list[RaftCall]] = defaultdict(list)
     for call in calls:
         found[call.sent.server, call.term, call.sent.to].append(call)
     return list(found.values())

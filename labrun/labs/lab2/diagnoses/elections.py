@@ -13,7 +13,8 @@ from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, GUESS, REACTION_TIME, answered_at, where
 from labrun.labs.lab2.diagnoses.leaders import intervals
-from labrun.labs.lab2.model.trial_index import Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns
 from labwatch.source.code_places import describe
 
@@ -68,7 +69,7 @@ def no_votes_granted(trial: TrialIndex) -> Iterator[str]:
     if trial.end - answered_at(refused[0]) < ELECTION_TIMEOUT:
         return
     voted = {(c.sent.server, c.term) for c in trial.calls_of("vote")}  # for themselves
-    voted |= {(c.sent.to, c.term) for c in trial.calls_of("vote") if c.answer.votegranted}
+    voted |= {(c.sent.to, c.term) for c in trial.calls_of("vote") if c.reply.votegranted}
     free = [c for c in refused if c.reply_term <= (c.term or 0) and (c.sent.to, c.term) not in voted]
     newest = _newest_entries(trial)
     if 2 * sum(not _may_be_behind(call, newest) for call in free) < len(refused):
@@ -80,14 +81,14 @@ def no_votes_granted(trial: TrialIndex) -> Iterator[str]:
     )
 
 
-def _voted_before(trial: TrialIndex, refused: Sequence[Call], newest: dict[int, tuple[int, int]]) -> str:
+def _voted_before(trial: TrialIndex, refused: Sequence[RaftCall], newest: dict[int, tuple[int, int]]) -> str:
     """Ask for votedFor if all servers that refused had voted in an older term, and no candidate's log was shorter."""
     first: dict[int, int] = {}  # by server: the first term in which it voted
     for call in trial.calls_of("vote"):
         for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
             first[voter] = min(call.term or 0, first.get(voter, call.term or 0))
     had_voted = all(call.sent.to in first and first[call.sent.to] < (call.term or 0) for call in refused)
-    if not had_voted or any((c.message.lastlogindex or 0) < newest.get(c.sent.to, (0, 0))[1] for c in refused):
+    if not had_voted or any((c.args.lastlogindex or 0) < newest.get(c.sent.to, (0, 0))[1] for c in refused):
         return ""
     question = ". These servers had voted in an older term: is votedFor cleared when the term increases?"
     return question + pointers.see(pointers.term_adopters(trial), " See also")
@@ -103,19 +104,19 @@ def newer_log_refused(trial: TrialIndex) -> Iterator[str]:
         for call in _last_refusals(trial)
         if call.sent.time > since and call.reply_term <= (call.term or 0) and (call.sent.to, call.term) not in voted
         if (last := newest.get(call.sent.to))
-        if (call.message.lastlogterm or 0) > last[0] and (call.message.lastlogindex or 0) < last[1]
+        if (call.args.lastlogterm or 0) > last[0] and (call.args.lastlogindex or 0) < last[1]
     ]
     if len(refused) >= 3:
         call, term = refused[-1]
         yield (
             f"server {call.sent.to} had no entry after term {term}, and at {at(call.began)} it refused its vote to "
-            f"server {call.sent.server}, whose log ends with entry {call.message.lastlogindex} of term "
-            f"{call.message.lastlogterm}. A log with a later last term is more up-to-date, even if it is shorter "
+            f"server {call.sent.server}, whose log ends with entry {call.args.lastlogindex} of term "
+            f"{call.args.lastlogterm}. A log with a later last term is more up-to-date, even if it is shorter "
             f"(section 5.4.1){GUESS}; see {trial.handler('vote')}"
         )
 
 
-def _last_refusals(trial: TrialIndex) -> list[Call]:
+def _last_refusals(trial: TrialIndex) -> list[RaftCall]:
     """The RequestVotes that were refused after the last one that was granted."""
     replies = [c for c in trial.calls_of("vote") if c.yes is not None and c.delivered and c.sent.to != c.sent.server]
     last_vote = max((number for number, call in enumerate(replies) if call.yes), default=-1)
@@ -130,15 +131,15 @@ def _newest_entries(trial: TrialIndex) -> dict[int, tuple[int, int]]:
     for call in (c for c in trial.calls.values() if c.entries or c.kind == "install"):
         term = next((term for index, term, _ in trial.entries(call) if index == call.last), None) or call.term or 0
         for server in (call.sent.server, call.sent.to) if call.began else (call.sent.server,):
-            found[server].append((term, call.message.lastincludedindex or call.last))
+            found[server].append((term, call.args.lastincludedindex or call.last))
     if found and not trial.has_field("append", "entries"):  # then any log may contain any entry
         return dict.fromkeys(trial.servers, max(map(max, found.values())))
     return {server: max(entries) for server, entries in found.items()}
 
 
-def _may_be_behind(request: Call, newest: dict[int, tuple[int, int]]) -> bool:
+def _may_be_behind(request: RaftCall, newest: dict[int, tuple[int, int]]) -> bool:
     """Whether the log of a candidate may be older than its voter's."""
-    last = request.message.lastlogterm or 0, request.message.lastlogindex or 0
+    last = request.args.lastlogterm or 0, request.args.lastlogindex or 0
     return request.sent.to in newest and last < newest[request.sent.to]
 
 
@@ -313,7 +314,7 @@ def split_votes(trial: TrialIndex) -> Iterator[str]:
     """In most terms several candidates reached other servers, and none of them won."""
     candidates: dict[int, set[int]] = defaultdict(set)
     for call in trial.calls_of("vote"):
-        if call.term is not None and call.began:
+        if call.args.term is not None and call.began:
             candidates[call.term].add(call.sent.server)
     led = {term for _, _, term in trial.leaders()}
     split = [term for term, servers in candidates.items() if len(servers) > 1 and term not in led]
@@ -346,7 +347,7 @@ def no_election_without_a_leader(trial: TrialIndex) -> Iterator[str]:
 
 def needless_elections(trial: TrialIndex) -> Iterator[str]:
     """Followers often asked for votes although their leader was connected, after a pause in its AppendEntries."""
-    heard: dict[int, Call] = {}  # the last AppendEntries sent to each server
+    heard: dict[int, RaftCall] = {}  # the last AppendEntries sent to each server
     candidates: set[tuple[int, int | None]] = set()
     pauses = []  # s
     for call in trial.calls.values():

@@ -11,7 +11,9 @@ from collections.abc import Iterable, Iterator
 from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, by_link
-from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
 
 
@@ -60,7 +62,7 @@ def too_many_heartbeats(trial: TrialIndex) -> Iterator[str]:
             )
 
 
-def intervals(calls: Iterable[Call]) -> Iterator[tuple[list[Call], float]]:
+def intervals(calls: Iterable[RaftCall]) -> Iterator[tuple[list[RaftCall], float]]:
     """The Calls of each leader to each follower in one term, and the median time between them (s)."""
     for of in by_link(calls):
         if len(of) > 3:
@@ -84,7 +86,7 @@ def heartbeats_to_itself(trial: TrialIndex) -> Iterator[str]:
 def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
     """A server received a newer term in a request or reply, and later said that its term is older."""
     for call in trial.calls.values():
-        if call.kind not in HANDLERS or call.term is None or not call.began or not call.delivered:
+        if call.kind not in HANDLERS or call.args.term is None or not call.began or not call.delivered:
             continue
         in_reply = call.reply_term > call.term
         if call.kind == "vote" and not (in_reply or call.yes):
@@ -128,7 +130,7 @@ def kept_leading(trial: TrialIndex) -> Iterator[str]:
             )
 
 
-def _stepping_down(trial: TrialIndex, server: int, term: int, call: Call) -> str:
+def _stepping_down(trial: TrialIndex, server: int, term: int, call: RaftCall) -> str:
     """Ask about the code that should have stopped a leader, which has learned a term from this Call."""
     said = {leads for _, _, said_term, leads in trial.servers[server].states if said_term == term}
     learned = pointers.after_call(trial, call.kind) if call.sent.server == server else trial.handler(call.kind)
@@ -149,7 +151,7 @@ def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:
             if not known or term > known[-1][0]:
                 known.append((term, time))
     for call in trial.calls_of("append"):
-        if call.began is None or call.term is None or not call.answer.success:
+        if call.began is None or call.args.term is None or not call.reply.success:
             continue
         began, ended = call.began.number, call.handled or 0
         saves = itertools.pairwise(trial.servers[call.sent.to].saves)

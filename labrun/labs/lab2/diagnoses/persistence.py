@@ -84,7 +84,7 @@ def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> 
     if any(took.server == server and saved + MAX_START_TIME < took.time < until for took in trial.accepted):
         return f"Start{where(trial.source.head('Start'))}"
     for call, began in trial.received("append"):
-        if began.server == server and call.entries and call.answer.success and saved < began.time < until:
+        if began.server == server and call.entries and call.reply.success and saved < began.time < until:
             earlier = (c for c, b in trial.received("append") if b.server == server and b.time <= saved)
             if not any(c.last >= call.last for c in earlier):
                 return trial.handler("append")
@@ -105,13 +105,13 @@ def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, 
     """Describe what the server had applied, and its request for votes."""
     first = next(trial.calls_of("vote"), None)
     known = trial.servers[server]
-    if first is None or first.message.lastlogindex != 0 or known.applied_snapshots:
+    if first is None or first.args.lastlogindex != 0 or known.applied_snapshots:
         return None  # LastLogIndex has another meaning, or a snapshot may have replaced the log
     before = ((index, time) for i, applied in known.applied.items() if i < incarnation for time, index in applied)
     last, since = max(before, default=(0, 0.0))
     requests = (c for c in trial.calls_of("vote") if (c.sent.server, c.sent.incarnation) == (server, incarnation))
     call = next(requests, None)
-    end = call.message.lastlogindex if call else None
+    end = call.args.lastlogindex if call else None
     if call is None or end is None or end >= last:
         return None
     received = (c for c, b in trial.received("append") if c.sent.to == server and since < b.time < call.sent.time)

@@ -9,8 +9,10 @@ from labrpc.harness.wording import named_servers as named
 from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT
 from labrun.labs.lab2.diagnoses.leaders import intervals
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import kind_of
-from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns
 
 MIN_LONG_WAIT = 5.0  # s
@@ -20,7 +22,7 @@ def lost_reply(trial: TrialIndex) -> Iterator[str]:
     """All replies of a method arrived empty, and its handler returns its reply or assigns a new one."""
     for kind, name in HANDLERS.items():
         calls = (call for call in trial.calls.values() if kind_of(call.sent.request.method) == kind)  # PreVotes, too
-        replies = [call.answer.sent for call in calls if call.delivered]
+        replies = [call.reply.sent for call in calls if call.delivered]
         if not replies or any(replies) or not trial.has_field(f"{kind} reply", "term"):
             continue
         for line, action in code_patterns.lost_replies(trial.source, name):
@@ -55,7 +57,7 @@ def late_binding(trial: TrialIndex) -> Iterator[str]:
     bindings = list(code_patterns.late_bindings(trial.source))
     if not bindings:
         return
-    rounds: dict[tuple[str, int, int, int | None], list[Call]] = {}
+    rounds: dict[tuple[str, int, int, int | None], list[RaftCall]] = {}
     for call in trial.calls.values():
         rounds.setdefault((call.kind, call.sent.server, call.sent.incarnation, call.term), []).append(call)
     for (kind, server, *_), calls in rounds.items():

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labrun.labs.lab2.diagnoses.common import GUESS
-from labrun.labs.lab2.model.trial_index import HANDLERS, TrialIndex
+from labrun.labs.lab2.model.history import HANDLERS
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source.code_places import describe, distinct
 from labwatch.source.lines import Line
 

@@ -15,7 +15,8 @@ from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, by_link
 from labrun.labs.lab2.diagnoses.interface import wrong_first_index
 from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
-from labrun.labs.lab2.model.trial_index import Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
 from labwatch.source import code_patterns
 
@@ -30,7 +31,7 @@ def no_entries_sent(trial: TrialIndex) -> Iterator[str]:
     if any(wrong_first_index(trial)):
         return  # Start has not appended it
     sent = list(trial.calls_of("append"))
-    for message in (call.message.sent for call in sent):
+    for message in (call.args.sent for call in sent):
         if message is None or any(value and not isinstance(value, (bool, int, float)) for value in message.values()):
             return
     for took in sorted(trial.started.values(), key=lambda e: e.number):
@@ -150,7 +151,7 @@ def entry_added_twice(trial: TrialIndex) -> Iterator[str]:
             came = [
                 began
                 for call, began in trial.received("append")
-                if call.sent.to == server and call.answer.success and (call.previous or 0) < earlier <= call.last
+                if call.sent.to == server and call.reply.success and (call.previous or 0) < earlier <= call.last
             ]
             if len(came) > 1 and came[1].number < put.number:
                 yield (
@@ -188,17 +189,17 @@ def _equal(one: object, other: object) -> bool:
     return j.Unread in (type(one), type(other)) or (type(one) is type(other) and one == other)
 
 
-def _heard(trial: TrialIndex, put: j.Applied) -> list[Call]:
+def _heard(trial: TrialIndex, put: j.Applied) -> list[RaftCall]:
     """The AppendEntries that reached a server before it applied a message, since it last sent a request itself."""
     sent = (c.sent.number for c in trial.calls.values() if c.sent.server == put.server)
     since = max((number for number in sent if number < put.number), default=0)
     return [c for c, began in trial.received("append") if c.sent.to == put.server and since < began.number < put.number]
 
 
-def _broken_rule(trial: TrialIndex, heard: Sequence[Call], index: int) -> str:
+def _broken_rule(trial: TrialIndex, heard: Sequence[RaftCall], index: int) -> str:
     """The rule that would have given the follower its leader's entry; `heard` are the messages of that leader."""
     handler = trial.handler("append")
-    if any(call.answer.success and (call.previous or 0) < index <= call.last for call in heard):
+    if any(call.reply.success and (call.previous or 0) < index <= call.last for call in heard):
         return f"{handler} remove the entries that conflict with new ones before it looks at LeaderCommit?"
     heard = [call for call in heard if call.commit >= index]
     replies = [call.yes for call in heard]
@@ -229,9 +230,9 @@ def committed_too_early(trial: TrialIndex) -> Iterator[str]:
             installs = (
                 c for c, began in trial.received("install") if c.sent.to == server and began.number < put.number
             )
-            if install := next((c for c in installs if (c.message.lastincludedindex or 0) >= index), None):
+            if install := next((c for c in installs if (c.args.lastincludedindex or 0) >= index), None):
                 yield (
-                    f"server {server} received a snapshot up to index {install.message.lastincludedindex} at "
+                    f"server {server} received a snapshot up to index {install.args.lastincludedindex} at "
                     f"{at(install.began)}, and put entry {index} on applyCh in its place{GUESS}: does "
                     f"{trial.handler('install')} pass the snapshot to the thread that applies, and is it put first?"
                     f"{pointers.see(pointers.puts(trial), ' See also')}"
@@ -254,7 +255,7 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[str]:
     for call, began in trial.received("append", "install"):
         server = call.sent.to
         if call.kind == "install":
-            last[server] = max(last[server], call.message.lastincludedindex or 0)
+            last[server] = max(last[server], call.args.lastincludedindex or 0)
         elif led.get(server, began.number) >= began.number:
             previous = call.previous or 0
             if call.yes and previous > last[server]:
@@ -273,7 +274,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
     If the refusals say more than the paper's, short terms may explain small steps. Then the steps must be equal.
     """
     for calls in by_link(trial.calls_of("append")):
-        refused: list[Call] = []  # with decreasing PrevLogIndex
+        refused: list[RaftCall] = []  # with decreasing PrevLogIndex
         for call in calls:
             if call.yes:
                 refused.clear()
@@ -286,7 +287,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
             steps = [(a.previous or 0) - (b.previous or 0) for a, b in itertools.pairwise(last)]
             if len(last) < MANY_REFUSALS or statistics.median(steps) > SMALL_STEP:
                 continue
-            if len(set(steps)) == 1 or not any(refusal.answer.says_more for refusal in last):
+            if len(set(steps)) == 1 or not any(refusal.reply.says_more for refusal in last):
                 yield (
                     f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
                     f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
@@ -328,7 +329,7 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[str]:
 def removed_accepted_entries(trial: TrialIndex) -> Iterator[str]:
     """A follower saved a shorter log while it handled AppendEntries that end before entries of the same leader."""
     received = trial.received("append") if trial.has_field("append", "prevlogindex") else []
-    newest: dict[tuple[int, int | None, int], tuple[Call, j.Began]] = {}  # by leader, term and follower
+    newest: dict[tuple[int, int | None, int], tuple[RaftCall, j.Began]] = {}  # by leader, term and follower
     for call, began in received:
         to = call.sent.to
         saves = trial.servers[to].saves
@@ -390,7 +391,7 @@ def lost_call_taken_for_refusal(trial: TrialIndex) -> Iterator[str]:
             if call.yes and answered_at(call) < following.sent.time:
                 accepted = max(accepted, call.last)
             goes_back = (following.previous or 0) < min(accepted, call.previous or 0)
-            if goes_back and call.entries and following.entries and call.ended and not call.delivered:
+            if goes_back and call.entries and following.entries and call.returned and not call.delivered:
                 lost.append(call)
         if len(lost) >= MANY_REFUSALS // 2:
             first = lost[0].sent

@@ -9,7 +9,9 @@ from labrpc.harness.wording import named_servers as named
 from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import by_link
-from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source.code_places import describe
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
@@ -23,7 +25,7 @@ TO_ITSELF = "to itself: leave out the server's own number"
 def surplus_rpcs(trial: TrialIndex) -> Iterator[str]:
     """The test has counted too many RPCs. Describe the most frequent kind, apart from those that bring new entries."""
     calls = _counted(trial)
-    groups: dict[tuple[str, str], list[Call]] = defaultdict(list)  # by method and purpose
+    groups: dict[tuple[str, str], list[RaftCall]] = defaultdict(list)  # by method and purpose
     for call, purpose in _purposes(trial, calls):
         groups[call.sent.request.method.rpartition(".")[2], purpose].append(call)
     if not groups:
@@ -36,7 +38,7 @@ def surplus_rpcs(trial: TrialIndex) -> Iterator[str]:
     )
 
 
-def _counted(trial: TrialIndex) -> list[Call]:
+def _counted(trial: TrialIndex) -> list[RaftCall]:
     """The Calls that the failed check has counted; none if the test has failed in another way."""
     if trial.evidence.failure == "RPCs for election":
         since = 0.0
@@ -50,7 +52,7 @@ def _counted(trial: TrialIndex) -> list[Call]:
     return [call for call in trial.calls.values() if call.began and call.began.time >= since]
 
 
-def _purposes(trial: TrialIndex, calls: Iterable[Call]) -> Iterator[tuple[Call, str]]:
+def _purposes(trial: TrialIndex, calls: Iterable[RaftCall]) -> Iterator[tuple[RaftCall, str]]:
     """The Calls that bring no new entry, each with words that say what it brings; "" if that is unknown."""
     is_readable = all(trial.has_field("append", name) for name in ("prevlogindex", "entries", "leadercommit"))
     appends = []

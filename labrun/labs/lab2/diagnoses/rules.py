@@ -11,7 +11,8 @@ from labrun.labs.lab2.diagnoses.elections import claims_to_lead, leader_without_
 from labrun.labs.lab2.diagnoses.interface import start_on_a_follower
 from labrun.labs.lab2.diagnoses.leaders import kept_leading, obeyed_older_leader
 from labrun.labs.lab2.diagnoses.replication import committed_too_early, removed_accepted_entries
-from labrun.labs.lab2.model.trial_index import Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.findings.finding import Broken
 from labwatch.journal import OfServer
 
@@ -69,12 +70,12 @@ def _place_of_loss(trial: TrialIndex, broken: Broken) -> str:
     return f"; see {trial.handler('append')}"
 
 
-def _answered_by(trial: TrialIndex, event: int) -> Call | None:
+def _answered_by(trial: TrialIndex, event: int) -> RaftCall | None:
     """The Call whose reply was delivered in the event with this number."""
     return next((call for call in trial.calls.values() if call.delivered and call.delivered.number == event), None)
 
 
-def _place_of_reply(trial: TrialIndex, broken: Broken, call: Call) -> str:
+def _place_of_reply(trial: TrialIndex, broken: Broken, call: RaftCall) -> str:
     """The same for a rule that the reply to this Call has broken.
 
     The handler is not named, because it often answers rightly, from fields that another function has changed.

@@ -9,7 +9,9 @@ from collections.abc import Iterator
 from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses.common import GUESS, REACTION_TIME
 from labrun.labs.lab2.diagnoses.leaders import intervals
-from labrun.labs.lab2.model.trial_index import HANDLERS, Call, TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
+from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns
 
 SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
@@ -34,7 +36,7 @@ def lock_taken_twice(trial: TrialIndex) -> Iterator[str]:
         )
 
 
-def _slow_requests(trial: TrialIndex) -> list[tuple[Call, float]]:
+def _slow_requests(trial: TrialIndex) -> list[tuple[RaftCall, float]]:
     """The requests whose handler needed long, and when it began (s)."""
     received = ((call, began.time) for call, began in trial.received(*HANDLERS))
     return [(call, began) for call, began in received if (call.handled or trial.end) - began > SLOW_HANDLER]
@@ -63,7 +65,7 @@ def delay_messages(trial: TrialIndex) -> bool:
     return bool(_slow_requests(trial) or _queued_calls(trial) or _silences(trial))
 
 
-def _queued_calls(trial: TrialIndex) -> list[tuple[Call, Call]]:
+def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
     """Pairs of a Call that took long, and one to another server that was sent only when the first had returned.
 
     The first got no reply, so its end gave the solution no reason for the second, except that a thread was free again.
@@ -73,7 +75,7 @@ def _queued_calls(trial: TrialIndex) -> list[tuple[Call, Call]]:
     found, pauses = [], 0
     for server in trial.servers:
         calls = [call for call in trial.calls.values() if call.sent.server == server and call.kind in HANDLERS]
-        returned = sorted((call.ended, call.sent.number, call) for call in calls if call.ended)
+        returned = sorted((call.returned, call.sent.number, call) for call in calls if call.returned)
         last: dict[tuple[str, int | None], float] = {}  # by kind and term: when the last one was sent, s
         for call in calls if returned else ():
             time = call.sent.time
@@ -120,7 +122,7 @@ def silent_during_a_call(trial: TrialIndex) -> Iterator[str]:
         )
 
 
-def _silences(trial: TrialIndex) -> list[tuple[Call, int, float]]:
+def _silences(trial: TrialIndex) -> list[tuple[RaftCall, int, float]]:
     """AppendEntries during which the leader sent nothing for unusually long, a connected follower, and until when (s).
 
     No server had received a newer term by then.
@@ -134,7 +136,7 @@ def _silences(trial: TrialIndex) -> list[tuple[Call, int, float]]:
     following: dict[int, float] = {}  # by server: when it sent the next AppendEntries, s
     for call in reversed(list(trial.calls_of("append"))):
         server, since = call.sent.server, call.sent.time
-        until = min(following.get(server, trial.end), call.ended or trial.end)
+        until = min(following.get(server, trial.end), call.returned or trial.end)
         following[server] = since
         if until - since > pause:
             until = min([until, *(time for term, time in terms.items() if term > (call.term or 0))])
@@ -150,11 +152,11 @@ def _sends_during_calls(trial: TrialIndex) -> bool:
 
     AppendEntries with entries do not count, because Start may send them from its own thread.
     """
-    latest: dict[int, dict[int, Call]] = defaultdict(dict)  # by sender and receiver
+    latest: dict[int, dict[int, RaftCall]] = defaultdict(dict)  # by sender and receiver
     for call in trial.calls_of("append"):
         if not call.entries:
             for to, other in latest[call.sent.server].items():
-                if to != call.sent.to and other.sent.time + 0.05 < call.sent.time < (other.ended or trial.end):
+                if to != call.sent.to and other.sent.time + 0.05 < call.sent.time < (other.returned or trial.end):
                     return True
         latest[call.sent.server][call.sent.to] = call
     return False

@@ -100,7 +100,7 @@ def _last_look_at_log(state: StateIndex, variables: Variables, event: j.Applied)
     """How a follower dealt with the last request that concerned an entry which it then applied."""
     received = state.trial.received("append")
     calls = [call for call, began in received if began.server == event.server and began.number < event.number]
-    calls = [call for call in calls if call.answer.success and call.last >= event.index and call.term == calls[-1].term]
+    calls = [call for call in calls if call.reply.success and call.last >= event.index and call.term == calls[-1].term]
     for call in [call for call in calls if (call.previous or 0) < event.index][:1] or calls[:1]:
         decisions = state.decisions_in_handler(call)
         log = variables["log"][:1]

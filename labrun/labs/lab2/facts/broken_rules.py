@@ -7,7 +7,7 @@ from itertools import islice
 
 from labrun.labs.lab2.facts.applying import put_of
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
-from labrun.labs.lab2.model.trial_index import Call
+from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.facts.code import Variable
 from labwatch.facts.paper_variables import Name
@@ -88,7 +88,7 @@ class _Action:
     def __init__(self, state: StateIndex, number: int) -> None:
         self._state = state
         self._event = event = state.events.get(number)
-        self._call: Call | None = None
+        self._call: RaftCall | None = None
         self.owner: Owner | None = state.raft_of(event) if isinstance(event, j.OfServer) else None
         self.time = event.time if event else 0.0
         self.is_sending = isinstance(event, j.Sent)

@@ -67,14 +67,14 @@ def removed_entries(state: StateIndex, variables: Variables) -> Iterator[Fact]:
                 yield replace(removed, text=f"{removed.text}, for a message that ends at index {covered}")
                 yield replace(added, text=f"{added.text}, for server {leader}'s entries up to index {last}")
                 return
-        if call and call.kind == "append" and call.answer.success and call.entries:
+        if call and call.kind == "append" and call.reply.success and call.entries:
             accepted[step.owner] = step
 
 
 def _covered_index(state: StateIndex, step: Step) -> float:
     """The last index of the request or the snapshot that a step deals with; infinite if it is unknown."""
     if call := step.handling:
-        index = call.message.lastincludedindex if call.kind == "install" else call.message.last
+        index = call.args.lastincludedindex if call.kind == "install" else call.args.last
         return index if index is not None and not state.trial.counts_from_snapshots else float("inf")
     server, time = state.trial.servers[step.owner.server], step.changes[-1].time
     if step.is_in("Snapshot"):

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from itertools import islice
 
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
-from labrun.labs.lab2.model.trial_index import Call
+from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
 from labwatch.findings.fact import Fact
@@ -55,7 +55,7 @@ class Progress:
 
     # --- elections ---
 
-    def _no_leader(self, votes: list[Call]) -> Iterator[Fact]:
+    def _no_leader(self, votes: list[RaftCall]) -> Iterator[Fact]:
         trial, majority = self._trial, self._trial.n // 2
         said = [(time, s) for s in self._connected for time, _, _, leads in trial.servers[s].states[-1:] if leads]
         said += [(took.time, took.server) for took in trial.accepted[-1:] if took.server in self._connected]
@@ -72,13 +72,13 @@ class Progress:
         elif won := [r for r in elections if r[0].sent.time < settled and sum(bool(c.yes) for c in r) >= majority]:
             yield from self._winner_does_not_lead(won[-1])
         elif refused := [call for call in votes if call.yes is False]:
-            best = max(refused, key=lambda c: (c.message.lastlogterm or 0, c.message.lastlogindex or 0, c.sent.time))
+            best = max(refused, key=lambda c: (c.args.lastlogterm or 0, c.args.lastlogindex or 0, c.sent.time))
             yield from islice(self._refusal(best), 4)
             yield from self._last(self._state.raft_of(best.sent), "timer", "term", until=best.sent.time + 0.01)
         else:
             yield from self._new_election(votes)
 
-    def _winner_does_not_lead(self, requests: list[Call]) -> Iterator[Fact]:
+    def _winner_does_not_lead(self, requests: list[RaftCall]) -> Iterator[Fact]:
         """Show how a candidate handled the votes of a majority."""
         state, role = self._state, self._variables["role"]
         winner, since = state.raft_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
@@ -91,7 +91,7 @@ class Progress:
     def _last_activity(self, owner: Owner) -> float:
         return max((decision.time for decision in self._state.decisions[owner][-1:]), default=0.0)
 
-    def _new_election(self, votes: list[Call]) -> Iterator[Fact]:
+    def _new_election(self, votes: list[RaftCall]) -> Iterator[Fact]:
         """How the last election began, and when the candidate had last changed its timer and role."""
         candidate, time = self._state.raft_of(votes[-1].sent), votes[-1].sent.time
         for began in self._state.last_changes(candidate, [self._variables["term"]], time):
@@ -110,7 +110,7 @@ class Progress:
 
     # --- replication ---
 
-    def _replication(self, leader: Owner, newest: Call) -> Iterator[Fact]:
+    def _replication(self, leader: Owner, newest: RaftCall) -> Iterator[Fact]:
         trial, settled = self._trial, self._state.end - SETTLING_TIME
         taken = [took for took in trial.accepted if took.server == leader.server and took.time < settled]
         wanted = max((took.index or 0 for took in taken if took.term == newest.term), default=0)
@@ -138,7 +138,7 @@ class Progress:
         if not any(took.time >= self._since for took in trial.accepted):
             yield from self._refused_start(leader)
 
-    def _follower_lags(self, leader: Owner, follower: Owner, call: Call) -> Iterator[Fact]:
+    def _follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
         """The follower's last answer, and how the leader came to send what it sends."""
         state, next_index, log = self._state, self._variables["next"], self._variables["log"]
         steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
@@ -176,7 +176,7 @@ class Progress:
 
     # --- parts ---
 
-    def _refusal(self, call: Call) -> Iterator[Fact]:
+    def _refusal(self, call: RaftCall) -> Iterator[Fact]:
         """The decisive condition in a handler, with the request's numbers."""
         verb = "refused" if call.yes is False else "answered"
         if decision := self._state.decision_to_refuse(call):

@@ -13,7 +13,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
-from labrun.labs.lab2.hunt.cluster_view import kind_of_request
 from labrun.labs.lab2.model.message_fields import Recognised, Vocabulary, kind_of
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
@@ -67,7 +66,7 @@ def measure(events: Sequence[j.Event]) -> Habits:
     methods: dict[str, list[str]] = defaultdict(list)
     for e in events:
         if type(e) is j.Sent:
-            names, name = methods[kind_of_request(e.request, vocabulary)], e.request.method.rpartition(".")[2]
+            names, name = methods[vocabulary.method_of(e.request).likely_kind], e.request.method.rpartition(".")[2]
             if name not in names and name.isidentifier():
                 names.append(name)
     habits = Habits(methods=dict(methods), recognised=vocabulary.recognised)

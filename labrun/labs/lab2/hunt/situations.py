@@ -11,7 +11,8 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from labrpc.harness.delays import MAX_SERVICE_HOLD
-from labrun.labs.lab2.hunt.cluster_view import Call, ClusterView, agreed_length
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.likely import LikelyCluster, agreed_length, last_index
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
 from raft.config import SnapShotInterval
@@ -71,7 +72,7 @@ class Situations:
     """A listener for a journal. `seen` has the situations in the order of their first occurrence."""
 
     def __init__(self, vocabulary: Vocabulary) -> None:
-        self.view = ClusterView(vocabulary)
+        self.view = LikelyCluster(vocabulary)
         self.seen: dict[Situation, None] = {}
         self.held_services: dict[int, int] = {}  # by server: the index at which the scenario holds its service
         self._newest_call: dict[tuple[int, int], int] = defaultdict(int)  # by sender and receiver
@@ -79,37 +80,38 @@ class Situations:
     def see(self, events: Iterable[j.Event]) -> None:
         view = self.view
         for e in events:
-            if type(e) is j.Began and e.call in view.calls:
-                self._see_request(view.calls[e.call], e)
-            elif type(e) is j.Delivered and e.call in view.calls:
-                self._see_reply(view.calls[e.call], e)
+            if type(e) is j.Began and e.call in view.known.calls:
+                self._see_request(view.known.calls[e.call], e)
+            elif type(e) is j.Delivered and e.call in view.known.calls:
+                self._see_reply(view.known.calls[e.call], e)
             view.see(e)
 
-    def _see_request(self, call: Call, e: j.Began) -> None:
+    def _see_request(self, call: RaftCall, e: j.Began) -> None:
         server, connection = self.view.servers[e.server], (call.sent.server, e.server)
-        agreed = agreed_length(server.log, call.log)
+        sender, last = self.view.sender_logs[e.call], last_index(call)
+        agreed = agreed_length(server.log, sender.log)
         arrival = Arrival(
-            call.kind,
+            call.method.likely_kind,
             False,
             self._age(call, e.server),
             server.leads,
             after_restart=server.started > call.sent.number,
             overtaken=self._newest_call[connection] > e.call,
-            is_applied=call.last is not None and server.applied > call.last,
-            conflicts=call.last is not None and agreed < min(len(server.log), len(call.log)),
+            is_applied=last is not None and server.applied > last,
+            conflicts=last is not None and agreed < min(len(server.log), len(sender.log)),
         )
         self.seen[arrival] = None
         self._newest_call[connection] = max(self._newest_call[connection], e.call)
-        if call.last is not None and arrival.age <= 0 and (call.snapshot or server.snapshot):
+        if last is not None and arrival.age <= 0 and (sender.snapshot or server.snapshot):
             for boundary in self._boundaries(call, e, agreed, conflicts=arrival.conflicts):
                 if abs(boundary.offset) <= 1:
                     self.seen[boundary] = None
 
-    def _boundaries(self, call: Call, e: j.Began, agreed: int, *, conflicts: bool) -> Iterator[Boundary]:
+    def _boundaries(self, call: RaftCall, e: j.Began, agreed: int, *, conflicts: bool) -> Iterator[Boundary]:
         """Compare all positions with their snapshots, at any distance."""
-        server = self.view.servers[e.server]
-        if call.snapshot:
-            yield Boundary("nextIndex", agreed + 1 - call.snapshot, conflicts, call.is_installed)
+        server, sender = self.view.servers[e.server], self.view.sender_logs[e.call]
+        if sender.snapshot:
+            yield Boundary("nextIndex", agreed + 1 - sender.snapshot, conflicts, sender.is_installed)
         if server.snapshot and call.args.prevlogindex is not None:
             yield Boundary("PrevLogIndex", call.args.prevlogindex - server.snapshot, conflicts)
         if index := call.args.lastincludedindex:
@@ -120,10 +122,12 @@ class Situations:
             if is_busy:
                 yield Boundary("lagging applier", server.applied - (index - SnapShotInterval), is_busy=True)
 
-    def _see_reply(self, call: Call, e: j.Delivered) -> None:
+    def _see_reply(self, call: RaftCall, e: j.Delivered) -> None:
         server = self.view.servers[e.server]
-        is_newer = (self.view.reply_of(call, e.reply).term or 0) > server.term
-        self.seen[Arrival(call.kind, True, self._age(call, e.server), server.leads, has_newer_term=is_newer)] = None
+        is_newer = (call.reply.term or 0) > server.term
+        self.seen[
+            Arrival(call.method.likely_kind, True, self._age(call, e.server), server.leads, has_newer_term=is_newer)
+        ] = None
 
-    def _age(self, call: Call, server: int) -> int:
-        return max(-2, min(2, self.view.servers[server].term - (call.args.term or 0)))
+    def _age(self, call: RaftCall, server: int) -> int:
+        return max(-2, min(2, self.view.servers[server].term - call.term))

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import named_servers
 from labrun.hunt.steps import WAIT, Step
-from labrun.labs.lab2.hunt.cluster_view import ClusterView, Log, Server
+from labrun.labs.lab2.model.likely import LikelyCluster, LikelyServer, Log
 
 ELECTION_LIMIT = Step("wait", timeouts=6)
 TIMEOUT_LIMIT = Step("wait", timeouts=2)
@@ -21,37 +21,37 @@ class State(NamedTuple):
     limit: Step  # its pause is the longest wait
 
 
-def await_leader(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_leader(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """One of the servers leads the newest term."""
     return _leader(step, view, servers, "there is a leader", elections=1)
 
 
-def await_election(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_election(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """One of the servers wins another election."""
     return _leader(step, view, servers, "there is a new leader", elections=view.elections + 1)
 
 
-def await_timeout(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_timeout(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """Each of the servers starts another election, unless it leads."""
     before = {i: view.servers[i].timeouts for i in servers if not view.servers[i].leads}
     text = f"the election timer expires on {named_servers(before)}"
     return State(text, lambda: all(view.servers[i].timeouts > count for i, count in before.items()), TIMEOUT_LIMIT)
 
 
-def await_entry(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_entry(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """The servers have the leader's entry at the step's index, or else its last entry."""
     log = _leaders_log(view)[: step.at or None]
     is_reached = _each(view, servers, lambda server: server.log[: len(log)] == log)
     return State(f"entry {len(log)} is on {named_servers(servers)}", is_reached, _limit_for_messages(view))
 
 
-def await_snapshot(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_snapshot(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """A snapshot up to the step's index, or else any snapshot, has reached the servers."""
     is_reached = _each(view, servers, lambda server: server.offered >= max(1, step.at))
     return State(f"a snapshot reaches {named_servers(servers)}", is_reached, _limit_for_messages(view))
 
 
-def await_applied(step: Step, view: ClusterView, servers: list[int]) -> State:
+def await_applied(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """The services of the servers have received the step's index, or else the leader's last one."""
     index = step.at or len(_leaders_log(view))
     is_reached = _each(view, servers, lambda server: server.applied >= index)
@@ -65,7 +65,7 @@ WAITS = {
 """By kind of step."""
 
 
-def _leader(step: Step, view: ClusterView, servers: list[int], text: str, *, elections: int) -> State:
+def _leader(step: Step, view: LikelyCluster, servers: list[int], text: str, *, elections: int) -> State:
     def is_reached() -> bool:
         return view.elections >= elections and view.leader in servers and view.servers[view.leader].leads
 
@@ -74,13 +74,13 @@ def _leader(step: Step, view: ClusterView, servers: list[int], text: str, *, ele
     return State(text, is_reached, ELECTION_LIMIT if servers else WAIT)
 
 
-def _each(view: ClusterView, servers: list[int], test: Callable[[Server], bool]) -> Callable[[], bool]:
+def _each(view: LikelyCluster, servers: list[int], test: Callable[[LikelyServer], bool]) -> Callable[[], bool]:
     return lambda: all(test(view.servers[i]) for i in servers)
 
 
-def _leaders_log(view: ClusterView) -> Log:
+def _leaders_log(view: LikelyCluster) -> Log:
     return () if view.leader is None else view.servers[view.leader].log
 
 
-def _limit_for_messages(view: ClusterView) -> Step:
+def _limit_for_messages(view: LikelyCluster) -> Step:
     return REPLICATION_LIMIT if view.knows_logs else REPLICATION_GUESS

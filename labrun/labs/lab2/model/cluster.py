@@ -1,17 +1,24 @@
-"""The facts about a trial that several rules need: its servers, their Calls, and what leaders have sent."""
+"""The known facts about the Rafts of one group: their Calls, and the terms and leaders that these show.
+
+The rules read a Cluster while it grows, so it has only what is certain and cheap. `history` adds the events of a whole
+trial for diagnoses and views, and `likely` adds guesses for hunts.
+"""
 
 from __future__ import annotations
 
 import math
 from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import msgspec
 
-from labrun.labs.lab2.model.message_fields import METHODS, Fields, Message
+from labrun.labs.lab2.model.message_fields import METHODS, Message, Method, Vocabulary
 from labwatch import journal as j
+from labwatch.trial_model import Call, Server, TrialModel
 
+NO_MESSAGE = Message()
 PAPER_KINDS = frozenset(METHODS.values())  # the kinds of messages in the paper
 
 
@@ -28,6 +35,7 @@ class Leader:
 
     server: int
     term: int
+    first: j.Sent  # its first message
     log: dict[int, Entry] = field(default_factory=dict)  # the entries that it has sent, by index
     last: int = 0  # the highest index that it has sent
     previous_terms: dict[int, int | None] = field(default_factory=dict)  # by PrevLogIndex: PrevLogTerm
@@ -43,47 +51,163 @@ class Leader:
     surely_committed: int = 0  # the same, if a majority certainly has it
 
 
-class Call(msgspec.Struct):
-    """A Call in progress."""
+@dataclass(slots=True, eq=False, kw_only=True)
+class RaftCall(Call):
+    """A Call between two Rafts. A field of `args` or `reply` is None if the message does not have it."""
 
-    sent: j.Sent
-    kind: str  # a key of FIGURE. A RequestVote that may be a PreVote is "other"
-    term: int  # 0: none
+    method: Method
+    kind: str  # a value of METHODS, or "other", which includes a RequestVote with fields that may mark a PreVote
+    known_kind: str  # for rules: also "other" for a RequestVote whose CandidateId is not its sender
     args: Message
-    reply_fields: Fields
-    leader: Leader | None  # of AppendEntries and InstallSnapshot
-    commit: int  # the highest index that its receiver may consider committed because of it
-    began: j.Began | None = None
-    ended: j.Ended | None = None
-    newer_term: int = 0  # the receiver's term when the handler began, if it is known to be newer than the request's
+    term: int  # of the request; 0 if it has no positive one
+    reply: Message = NO_MESSAGE  # from the end of the handler on, even if the reply is lost
+    leader: Leader | None = None  # of AppendEntries and InstallSnapshot from a live instance
+    opens_term: bool = False  # whether a live sender has sent no request of this term or a later one before
+    newer_term: int = 0  # the receiver's term when the handler began, if it had sent requests of a newer one
+    is_outdated: bool = False  # whether the receiver had sent or received a newer term by then; needs a History
+    commit_bound: int = 0  # the highest index that the receiver may consider committed because of it; set by the rules
+
+    @property
+    def previous(self) -> int | None:
+        """PrevLogIndex."""
+        return self.args.prevlogindex
+
+    @property
+    def entries(self) -> Sequence[msgspec.Raw]:
+        return self.args.entries or ()
+
+    @property
+    def commit(self) -> int:
+        """LeaderCommit, or 0."""
+        return self.args.leadercommit or 0
+
+    @property
+    def last(self) -> int:
+        """The index of the last entry in AppendEntries, or PrevLogIndex if it has none."""
+        return (self.previous or 0) + len(self.entries)
 
     @property
     def is_unreadable(self) -> bool:
         """Whether a request of a leader may bring entries or a snapshot in fields that the rules do not know."""
         return self.args.says_more or (self.args.last is None and self.args.lastincludedindex is None)
 
+    @property
+    def reply_term(self) -> int:
+        """The term in the delivered reply, or 0."""
+        return (self.reply.term or 0) if self.delivered else 0
 
-class Cluster:
-    """The servers and their messages. An instance is a server with its incarnation."""
+    @property
+    def yes(self) -> bool | None:
+        """VoteGranted or Success in the delivered reply. A newer term is a refusal, because the sender steps down."""
+        if not self.delivered:
+            return None
+        agrees = self.reply.votegranted if self.kind == "vote" else self.reply.success
+        return agrees and not self.reply_term > self.term > 0
 
-    def __init__(self, *, durable: bool, virtual: bool) -> None:
+    @property
+    def log_differs(self) -> bool:
+        """Whether the receiver refused AppendEntries because of its log, and not because of a newer term.
+
+        The term in the reply does not tell, because some handlers repeat the term of the request.
+        """
+        return self.yes is False and not self.is_outdated and self.reply_term <= self.term
+
+
+@dataclass
+class RaftServer(Server):
+    """A server, with the answers and messages that its Raft gave to the service. Only a History fills them in."""
+
+    states: list[tuple[float, int, int, bool]] = field(default_factory=list)  # GetState: s, incarnation, term, leads
+    applied: dict[int, list[tuple[float, int]]] = field(default_factory=lambda: defaultdict(list))  # by incarnation
+    put: bool = False  # whether it put anything on applyCh
+    ignored: list[j.Ignored] = field(default_factory=list)
+    made_snapshots: list[j.MadeSnapshot] = field(default_factory=list)  # by its service
+    applied_snapshots: list[j.AppliedSnapshot] = field(default_factory=list)  # that it put on applyCh
+
+    @property
+    def snapshots(self) -> list[j.MadeSnapshot | j.AppliedSnapshot]:
+        return [*self.made_snapshots, *self.applied_snapshots]
+
+
+class Cluster(TrialModel[RaftCall, RaftServer]):
+    """The Rafts of one group, and their messages. It leaves out the Calls of clients.
+
+    durable   whether servers must survive crashes with their state
+    virtual   whether the trial runs in virtual time
+    """
+
+    def __init__(
+        self, vocabulary: Vocabulary, *, keeps_calls: bool, durable: bool = False, virtual: bool = False
+    ) -> None:
+        super().__init__(RaftServer, keeps_calls=keeps_calls)
+        self.vocabulary = vocabulary
         self.durable = durable
         self.virtual = virtual
-        self.n = 0
-        self.live: dict[int, int] = {}  # by running server: its incarnation
-        self.calls: dict[int, Call] = {}  # those in progress, by number
         self.calls_other_methods = False  # whether servers call methods that are not in the paper, except for PreVote
         self.first_seen: dict[int, int] = {0: 0}  # by term: the number of the first event with it
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
-        self.leaders: dict[tuple[int, int], Leader] = {}  # by term and server
+        self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
 
-    def is_live(self, e: j.OfServer) -> bool:
-        return self.live.get(e.server) == e.incarnation
+    def is_calling(self, e: j.OfServer) -> bool:
+        """Whether the live instance of the event's server has Calls in progress that began before the event."""
+        others = (call.sent for call in self.open_calls.values() if call.sent is not e)
+        return any(sent.server == e.server and self.is_live(sent) for sent in others)
 
-    def note_snapshot(self, server: int, index: int) -> None:
-        self.snapshot_of[server] = max(self.snapshot_of[server], index)
+    def new_call(self, e: j.Sent) -> RaftCall | None:
+        if e.server < 0:
+            return None
+        method = self.vocabulary.method_of(e.request)
+        kind, args = method.args.kind, method.args.read(e.request.args)
+        known_kind = "other" if kind == "vote" and args.candidateid != e.server else kind
+        term = args.term if args.term and args.term > 0 else 0  # a field with other values has another meaning
+        call = RaftCall(e, method=method, kind=kind, known_kind=known_kind, args=args, term=term)
+        if method.is_unknown:
+            self.calls_other_methods = True
+        if term not in self.first_seen:
+            self.first_seen[term] = e.number
+        if term and known_kind != "other" and self.is_live(e):
+            if kind != "vote":
+                key = term, e.server
+                call.leader = self.leader_of.get(key) or self.leader_of.setdefault(key, Leader(e.server, term, e))
+            if term > self.term_sent[e.server]:
+                self.term_sent[e.server], call.opens_term = term, True
+        return call
 
-    def is_calling(self, server: int) -> bool:
-        """Whether the running instance of a server has Calls in progress."""
-        return any(call.sent.server == server and self.is_live(call.sent) for call in self.calls.values())
+    def see_began(self, e: j.Began) -> RaftCall | None:
+        if call := super().see_began(e):
+            if self.term_sent[e.server] > call.term > 0 and call.known_kind != "other":
+                call.newer_term = self.term_sent[e.server]
+            if call.args.lastincludedindex is not None:
+                self._note_snapshot(e.server, call.args.lastincludedindex)
+        return call
+
+    def see_ended(self, e: j.Ended) -> RaftCall | None:
+        call = super().see_ended(e)
+        if call and e.reply is not None:
+            call.reply = call.method.reply.read(e.reply)
+        return call
+
+    def see_delivered(self, e: j.Delivered) -> RaftCall | None:
+        call = super().see_delivered(e)
+        if call and (term := call.reply.term) and term > 0 and term not in self.first_seen:
+            self.first_seen[term] = e.number
+        return call
+
+    def see_said(self, e: j.Said) -> None:
+        if e.term is not None and self.is_live(e):
+            self.first_seen.setdefault(e.term, e.number)
+
+    def see_took(self, e: j.Took) -> None:
+        if e.leads and e.term is not None and self.is_live(e):
+            self.first_seen.setdefault(e.term, e.number)
+
+    def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
+        self._note_snapshot(e.server, e.index)
+
+    def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
+        self._note_snapshot(e.server, e.index)
+
+    def _note_snapshot(self, server: int, index: int) -> None:
+        if type(index) is int:
+            self.snapshot_of[server] = max(self.snapshot_of[server], index)

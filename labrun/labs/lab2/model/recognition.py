@@ -27,6 +27,7 @@ import labgob
 from labrun.labs.lab2.model.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
 from labrun.labs.lab2.model.message_fields.fields import Key
 from labwatch import journal as j
+from labwatch.trial_model import Call, PlainModel
 
 MAX_CANDIDATES = 12  # unknown fields in a class. The search takes quadratic time
 MAX_SEND_TIME = 0.05  # s from the beginning of a term to its first RequestVote
@@ -34,35 +35,26 @@ MAX_SEND_TIME = 0.05  # s from the beginning of a term to its first RequestVote
 Column = list[Any]  # the values of one field in all messages of a table
 
 
-@dataclass(slots=True)
-class _Call:
-    sent: j.Sent
-    began: j.Began | None = None
-    ended: j.Ended | None = None
-    delivered: j.Delivered | None = None
-
-
 @dataclass
 class _Facts:
     """The facts of a trial that do not depend on the names in messages."""
 
     n: int = 0
-    calls: dict[str, list[_Call]] = field(default_factory=lambda: defaultdict(list))  # by method
+    calls: dict[str, list[Call]] = field(default_factory=lambda: defaultdict(list))  # by method
     led: dict[tuple[int, int], int] = field(default_factory=dict)  # by server and term: the first event that says so
     started: dict[tuple[int, int], Any] = field(default_factory=dict)  # commands, by index and term
     applied: list[j.Applied] = field(default_factory=list)
     snapshots: set[int] = field(default_factory=set)  # their last indices
 
     @classmethod
-    def of(cls, events: Iterable[j.Event]) -> _Facts:
-        facts = cls()
-        calls: dict[int, _Call] = {}
-        for e in events:
-            if type(e) is j.Sent:
-                facts.calls[e.request.method].append(calls.setdefault(e.call, _Call(e)))
-            elif isinstance(e, (j.Began, j.Ended, j.Delivered)) and e.call in calls:
-                setattr(calls[e.call], j.KINDS[type(e)], e)
-            elif isinstance(e, (j.Said, j.Took)) and e.leads and e.term is not None:
+    def of(cls, events: Sequence[j.Event]) -> _Facts:
+        trial = PlainModel(events)
+        facts = cls(trial.n)
+        for call in trial.calls.values():
+            if call.sent.server >= 0:  # not of a client
+                facts.calls[call.sent.request.method].append(call)
+        for e in j.before_clean_up(events):
+            if isinstance(e, (j.Said, j.Took)) and e.leads and e.term is not None:
                 facts.led.setdefault((e.server, e.term), e.number)
                 if type(e) is j.Took and e.index is not None:
                     facts.started[e.index, e.term] = e.command
@@ -70,8 +62,6 @@ class _Facts:
                 facts.applied.append(e)
             elif isinstance(e, (j.MadeSnapshot, j.AppliedSnapshot)) and type(e.index) is int:
                 facts.snapshots.add(e.index)
-            elif type(e) is j.Begin:
-                facts.n = e.servers
         return facts
 
     def are_entries(self, indices: Column, terms: Column) -> bool:
@@ -122,7 +112,7 @@ class _Table:
 class _Method(ABC):
     """The requests and replies of a method, on the assumption that it is of this kind."""
 
-    def __init__(self, calls: list[_Call], kind: str, facts: _Facts) -> None:
+    def __init__(self, calls: list[Call], kind: str, facts: _Facts) -> None:
         request = calls[0].sent.request
         self.kind = kind
         self.calls = calls
@@ -152,7 +142,7 @@ class _Method(ABC):
         if not any(type(value) is dict for column in self.args.unknown().values() for value in column):
             self.args.find("term", self.is_term)  # otherwise the term may be inside a field
 
-    def exchanges(self, column: Column) -> Iterator[tuple[_Call, int, Any]]:
+    def exchanges(self, column: Column) -> Iterator[tuple[Call, int, Any]]:
         """Generate each answered Call, with the term of its request and the value from a column of the replies."""
         terms = self.args["term"]
         return ((self.calls[i], terms[i], value) for i, value in zip(self.answered, column, strict=True))
@@ -328,8 +318,8 @@ class _OfLeaders(_Method):
 
 def recognise(events: Sequence[j.Event]) -> dict[str, Recognised]:
     """Return, by method, what the values in these events tell and the names do not."""
-    requests = {e.request.method: e.request for e in events if type(e) is j.Sent}
-    if not any(map(Vocabulary().has_unknown_names, requests.values())):
+    requests = {e.request.method: e.request for e in events if type(e) is j.Sent and e.server >= 0}
+    if not any(Vocabulary().method_of(request).has_unknown_names for request in requests.values()):
         return {}
     facts = _Facts.of(events)
     kinds = {method: kind_of(method) for method in facts.calls if not is_prevote(method)}

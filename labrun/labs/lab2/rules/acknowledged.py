@@ -11,7 +11,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
@@ -53,7 +53,7 @@ class Acknowledged:
             self._losses[e.server] = e
         self._sizes[e.server] = e.state
 
-    def see_began(self, call: Call, e: j.Began) -> None:
+    def see_began(self, call: RaftCall, e: j.Began) -> None:
         """Note a request of a leader."""
         if call.term > self._leader_term[e.server]:
             self._leader_term[e.server] = call.term
@@ -62,12 +62,12 @@ class Acknowledged:
         if call.is_unreadable:
             self._may_have_snapshot.add(e.server)
 
-    def see_acknowledgement(self, call: Call, index: int, e: j.Delivered) -> None:
+    def see_acknowledgement(self, call: RaftCall, index: int, e: j.Delivered) -> None:
         known = self._acknowledged.get(call.sent.to)
         if known is None or (call.term, index) > (known.term, known.index):
             self._acknowledged[call.sent.to] = _Acknowledgement(call.term, index, call.ended or e, e)
 
-    def see_reply(self, call: Call, began: j.Began, reply: Message, e: j.Delivered) -> None:
+    def see_reply(self, call: RaftCall, began: j.Began, reply: Message, e: j.Delivered) -> None:
         """Figure 2, AppendEntries, rule 2: a follower refuses only if its log lacks the entry at PrevLogIndex.
 
         A follower may also refuse an overtaken request, or a PrevLogIndex that it has committed.

@@ -7,7 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
@@ -51,20 +51,20 @@ class Applying:
     def see_start(self, e: j.Start) -> None:
         self._instances[e.server] = _Instance(covered=self._cluster.snapshot_of[e.server])
 
-    def see_began(self, call: Call, e: j.Began) -> None:
+    def see_began(self, call: RaftCall, e: j.Began) -> None:
         """Note a request of a leader. If its indices cannot be read, it may bring any entry."""
         args = call.args
-        last = args.last if call.kind == "append" else args.lastincludedindex
+        last = args.last if call.known_kind == "append" else args.lastincludedindex
         highest = math.inf if last is None else last
         for server in (e.server, call.sent.server):
             if highest > self._may_have[server]:
                 self._may_have[server] = highest
         instance = self._instances[e.server]
-        if call.kind == "install" and last and last > (instance.snapshot.index if instance.snapshot else 0):
+        if call.known_kind == "install" and last and last > (instance.snapshot.index if instance.snapshot else 0):
             term = max(args.lastincludedterm or 0, 0)
             instance.snapshot = _Snapshot(last, term, call.term, self._snapshot_sizes[e.server])
 
-    def see_success(self, call: Call, e: j.Began) -> None:
+    def see_success(self, call: RaftCall, e: j.Began) -> None:
         """Figure 13, rule 8: "Reset state machine using snapshot contents". A live instance has accepted AppendEntries.
 
         A Raft may apply only when its leader calls, so the time counts from a request that confirms the snapshot.

@@ -11,7 +11,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster, Leader
+from labrun.labs.lab2.model.cluster import Cluster, Leader, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.applying import Applying
 from labrun.labs.lab2.rules.findings import Findings
@@ -41,14 +41,14 @@ class CatchingUp:
         self._may_have: dict[int, float] = defaultdict(int)  # by server: the highest entry that it has sent or received
         self._series: dict[tuple[Leader, int], _Series] = {}  # by leader and follower
 
-    def see_began(self, call: Call, e: j.Began) -> None:
+    def see_began(self, call: RaftCall, e: j.Began) -> None:
         """Note a request of a leader that may have entries or a snapshot."""
         last = math.inf if call.is_unreadable else call.args.last or call.args.lastincludedindex or 0
         for server in (e.server, call.sent.server):
             if last > self._may_have[server]:
                 self._may_have[server] = last
 
-    def see_end_of_call(self, call: Call, leader: Leader, reply: Message | None, e: j.OfCall) -> None:
+    def see_end_of_call(self, call: RaftCall, leader: Leader, reply: Message | None, e: j.OfCall) -> None:
         if not self._logs.starts:
             return  # there is no entry yet
         key, previous = (leader, call.sent.to), call.args.prevlogindex
@@ -73,7 +73,7 @@ class CatchingUp:
             )
             self._findings.warn("follower stays behind", text)
 
-    def _missing_entry(self, call: Call, leader: Leader, reply: Message) -> int:
+    def _missing_entry(self, call: RaftCall, leader: Leader, reply: Message) -> int:
         """Return the index of an entry that the receiver of a heartbeat lacks and its leader has, or 0.
 
         A refusal alone does not tell: some handlers refuse all heartbeats, or an index inside their snapshot.
@@ -90,9 +90,9 @@ class CatchingUp:
         started = next(reversed(self._logs.starts.get((leader.term, leader.server), {})), 0)
         return started if self._may_have[server] < started else 0
 
-    def _may_wait_for_calls(self, series: _Series, heartbeat: Call) -> bool:
+    def _may_wait_for_calls(self, series: _Series, heartbeat: RaftCall) -> bool:
         """Whether the leader is sending entries to this follower, or has not ended the round of the first heartbeat."""
-        for call in self._cluster.calls.values():
+        for call in self._cluster.open_calls.values():
             if call.leader is heartbeat.leader:
                 if call.sent.to == heartbeat.sent.to and (call.args.entries != [] or call.is_unreadable):
                     return True

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster, Leader
+from labrun.labs.lab2.model.cluster import Cluster, Leader, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
@@ -38,7 +38,7 @@ class Commitment:
                 e, e.index
             )  # a Raft may save its commitIndex, and apply the entries up to there after a restart
 
-    def see_reply(self, call: Call, leader: Leader, reply: Message, e: j.Delivered) -> None:
+    def see_reply(self, call: RaftCall, leader: Leader, reply: Message, e: j.Delivered) -> None:
         """Note the entries that a reply to a leader may acknowledge."""
         args = call.args
         last = 0 if reply.success is False else args.last or args.lastincludedindex or 0
@@ -47,7 +47,7 @@ class Commitment:
             last = (args.prevlogindex or 0) - 1 if is_refusal else leader.last
         self._acknowledge(leader, e, call.sent.to, last)
 
-    def see_success(self, call: Call, last: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
+    def see_success(self, call: RaftCall, last: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
         """Note a successful reply to AppendEntries. Return whether it certainly acknowledges entries."""
         peer = call.sent.to
         if reply.says_more and self.trusts_successes is not False:
@@ -83,7 +83,7 @@ class Commitment:
         if index > known[e.incarnation]:
             known[e.incarnation] = index
 
-    def check_vote(self, call: Call, e: j.Delivered) -> None:
+    def check_vote(self, call: RaftCall, e: j.Delivered) -> None:
         """5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate".
 
         A voter keeps a committed entry if it acknowledged it in the term of the commit or later.
@@ -91,11 +91,11 @@ class Commitment:
         voter, term, last_index, last_term = call.sent.to, call.term, call.args.lastlogindex, call.args.lastlogterm
         if not self._logs.trusts_last_log_index or last_index is None or last_term is None:
             return
-        for leader in self._cluster.leaders.values():
+        for leader in self._cluster.leader_of.values():
             index = leader.surely_committed
             if not index or leader.term >= term or (last_term, last_index) >= (leader.term, index):
                 continue
-            for later in self._cluster.leaders.values():
+            for later in self._cluster.leader_of.values():
                 if leader.term <= later.term < term and later.stored.get(voter, 0) >= index:
                     message = (
                         f"server {voter} voted for {call.sent.server} in term {term} at {time_of(e)}, whose log ends "

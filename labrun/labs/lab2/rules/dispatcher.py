@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Iterable
 
-from labrun.labs.lab2.model.cluster import PAPER_KINDS, Call, Cluster, Leader
+from labrun.labs.lab2.model.cluster import PAPER_KINDS, Cluster, Leader, RaftCall
 from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
 from labrun.labs.lab2.rules.acknowledged import Acknowledged
 from labrun.labs.lab2.rules.applying import Applying
@@ -14,7 +13,7 @@ from labrun.labs.lab2.rules.commitment import Commitment
 from labrun.labs.lab2.rules.elections import Elections
 from labrun.labs.lab2.rules.findings import EXTENDED_RULES, Findings
 from labrun.labs.lab2.rules.logs import Logs
-from labrun.labs.lab2.rules.methods import Method, Methods
+from labrun.labs.lab2.rules.methods import Methods
 from labrun.labs.lab2.rules.saved_snapshots import SavedSnapshots
 from labrun.labs.lab2.rules.storage import Storage
 from labrun.labs.lab2.rules.terms import Terms
@@ -22,6 +21,7 @@ from labrun.labs.lab2.rules.timers import Timers
 from labrun.labs.lab2.rules.traffic import Traffic
 from labwatch import journal as j
 from labwatch.findings.finding import Finding
+from labwatch.trial_model import handlers_of
 
 RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
 """The rules that assume that a plain success acknowledges the entries of its request."""
@@ -33,7 +33,7 @@ class Dispatcher:
     def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool, extended: bool) -> None:
         self.findings = findings = Findings(frozenset() if extended else EXTENDED_RULES)
         self.methods = Methods(vocabulary, findings)
-        self._cluster = cluster = Cluster(durable=durable, virtual=virtual)
+        self._cluster = cluster = Cluster(vocabulary, keeps_calls=False, durable=durable, virtual=virtual)
         self.bytes = 0  # of the messages so far
         self._elections = Elections(cluster, findings)
         self._terms = Terms(cluster, findings)
@@ -46,9 +46,7 @@ class Dispatcher:
         self._storage = Storage(cluster, logs, findings)
         self._timers = Timers(cluster, findings)
         self._traffic = Traffic(findings)
-        self._handlers: dict[type, Callable[[Any], None]] = {  # empty when the monitor has stopped
-            kind: getattr(self, f"_see_{name}") for kind, name in j.KINDS.items() if hasattr(self, f"_see_{name}")
-        }
+        self._handlers = handlers_of(self, "_see_")  # empty when the monitor has stopped
 
     @property
     def found(self) -> list[Finding]:
@@ -58,7 +56,7 @@ class Dispatcher:
 
     @property
     def leader(self) -> int | None:
-        return max(self._cluster.leaders)[1] if self._cluster.leaders else None
+        return max(self._cluster.leader_of)[1] if self._cluster.leader_of else None
 
     @property
     def unchecked(self) -> list[str]:
@@ -84,7 +82,7 @@ class Dispatcher:
     # --- servers ---
 
     def _see_begin(self, e: j.Begin) -> None:
-        self._cluster.n = e.servers
+        self._cluster.see_begin(e)
 
     def _see_end(self, e: j.End) -> None:
         self._terms.see_end()
@@ -96,14 +94,14 @@ class Dispatcher:
             reason = "parts 2A and 2B do not require saved state"
             self.findings.skip(f"events after the restart of a server, because {reason}")
             self._handlers.clear()
-        self._cluster.live[e.server] = e.incarnation
+        self._cluster.see_start(e)
         self._commitment.see_start(e)
         self._applying.see_start(e)
         self._acknowledged.see_start(e)
         self._timers.see_start(e)
 
     def _see_crash(self, e: j.Crash) -> None:
-        self._cluster.live.pop(e.server, None)
+        self._cluster.see_crash(e)
         self._terms.see_crash(e)
 
     def _see_saved(self, e: j.Saved) -> None:
@@ -116,61 +114,42 @@ class Dispatcher:
     # --- requests ---
 
     def _see_sent(self, e: j.Sent) -> None:
-        cluster, data = self._cluster, e.request.args
-        self.bytes += len(data)
-        method = self.methods.of(e.request)
-        fields = method.args
-        args = fields.read(data)
-        kind = fields.kind if fields.kind == "append" else self._kind_of_request(method, args, e)
-        term = args.term if args.term and args.term > 0 else 0  # a field with other values has another meaning
-        if term not in cluster.first_seen:
-            cluster.first_seen[term] = e.number
+        self.bytes += len(e.request.args)
+        call = self._cluster.see_sent(e)
+        if call is None:
+            return
+        method, kind, term, args = call.method, call.known_kind, call.term, call.args
+        if method not in self.methods.seen:
+            self.methods.see(method)
+        if kind != call.kind and method.args.has("candidateid"):
+            name = method.args.name
+            self.findings.skip(f"votes, because CandidateId in {name} is not the candidate's index in peers")
         self._terms.see_call(term, e)
-        leader = None
-        if cluster.is_live(e):
+        if self._cluster.is_live(e):
             self._timers.see_sent(kind, term, e)
-            if term and kind == "other":
-                self._storage.see_prevote(term, e)
+            if call.leader is not None:
+                self._see_request_of_leader(method.args, args, call.leader, e)
+            elif term and kind == "vote":
+                self._see_request_for_vote(call, e)
             elif term:
-                if kind == "vote":
-                    self._see_request_for_vote(args, term, e)
-                else:
-                    leader = cluster.leaders.get((term, e.server)) or self._new_leader(term, e)
-                    self._see_request_of_leader(fields, args, leader, e)
-                if term > cluster.term_sent[e.server]:
-                    cluster.term_sent[e.server] = term
-        commit = args.leadercommit or 0
+                self._storage.see_prevote(term, e)
+        call.commit_bound = args.leadercommit or 0
         if args.says_more:
-            commit = max(commit, self._commitment.may_be_known_to(e.server))
-        cluster.calls[e.call] = Call(e, kind, term, args, method.reply, leader, commit)
+            call.commit_bound = max(call.commit_bound, self._commitment.may_be_known_to(e.server))
 
-    def _kind_of_request(self, method: Method, args: Message, e: j.Sent) -> str:
-        """Return a key of FIGURE, and note which rules this request leaves unchecked."""
-        fields = method.args
-        if fields.kind == "vote" and args.candidateid != e.server:
-            if fields.has("candidateid"):
-                self.findings.skip(f"votes, because CandidateId in {fields.name} is not the candidate's index in peers")
-            return "other"
-        if method.is_unknown:
-            self._cluster.calls_other_methods = True
-        return fields.kind
-
-    def _see_request_for_vote(self, args: Message, term: int, e: j.Sent) -> None:
-        self._logs.see_candidate(args)
-        self._elections.see_request(term, e)
-        if term > self._cluster.term_sent[e.server]:
-            self._terms.see_election(term, e)
-            self._applying.see_election(term, args, e)
-            self._acknowledged.see_election(term, args, e)
-
-    def _new_leader(self, term: int, e: j.Sent) -> Leader:
-        leader = self._cluster.leaders[term, e.server] = Leader(e.server, term)
-        self._elections.see_new_leader(term, e)
-        self._commitment.see_new_leader(leader)
-        return leader
+    def _see_request_for_vote(self, call: RaftCall, e: j.Sent) -> None:
+        self._logs.see_candidate(call.args)
+        self._elections.see_request(call.term, e)
+        if call.opens_term:
+            self._terms.see_election(call.term, e)
+            self._applying.see_election(call.term, call.args, e)
+            self._acknowledged.see_election(call.term, call.args, e)
 
     def _see_request_of_leader(self, fields: Fields, args: Message, leader: Leader, e: j.Sent) -> None:
         """Most requests repeat the last one to the same peer. They have nothing new for the rules about logs."""
+        if leader.first is e:
+            self._elections.see_new_leader(leader.term, e)
+            self._commitment.see_new_leader(leader)
         if fields.kind == "install":
             self._traffic.see_snapshot(args, leader, e)
             return
@@ -186,42 +165,36 @@ class Dispatcher:
             self._commitment.check_commit(leader, args.leadercommit, e)
 
     def _see_began(self, e: j.Began) -> None:
-        cluster = self._cluster
-        call = cluster.calls.get(e.call)
+        call = self._cluster.see_began(e)
         if call is None:
             return
-        call.began = e
-        if call.commit:
-            self._commitment.may_know(e, call.commit)
+        if call.commit_bound:
+            self._commitment.may_know(e, call.commit_bound)
         self._timers.see_began(call, e)
-        if call.kind in ("append", "install"):
+        if call.known_kind in ("append", "install"):
             self._applying.see_began(call, e)
             self._acknowledged.see_began(call, e)
             if call.args.entries != [] or call.args.says_more:
                 self._catching_up.see_began(call, e)
-        if cluster.term_sent[e.server] > call.term > 0 and call.kind in PAPER_KINDS:
-            call.newer_term = cluster.term_sent[e.server]
-        if call.args.lastincludedindex is not None:
-            cluster.note_snapshot(e.server, call.args.lastincludedindex)
 
     # --- replies ---
 
     def _see_ended(self, e: j.Ended) -> None:
         """Only warnings look at replies that may never be delivered, and only at those of live instances."""
         self.bytes += len(e.reply or b"")
-        call = self._cluster.calls.get(e.call)
+        call = self._cluster.see_ended(e)
         if call and call.began and e.reply and call.term and self._cluster.is_live(call.began):
-            call.ended, reply = e, call.reply_fields.read(e.reply)
+            reply = call.reply
             self._terms.see_handled(call, call.began, reply, e)
             self._timers.see_handled(call, call.began, reply)
-            if call.kind == "append" and reply.success:
+            if call.known_kind == "append" and reply.success:
                 self._applying.see_success(call, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
-        if call := self._cluster.calls.pop(e.call, None):
+        if call := self._cluster.see_lost(e):
             self._see_end_of_call(call, None, e)
 
-    def _see_end_of_call(self, call: Call, reply: Message | None, e: j.OfCall) -> None:
+    def _see_end_of_call(self, call: RaftCall, reply: Message | None, e: j.OfCall) -> None:
         self._terms.see_end_of_call(call, e)
         if self._cluster.is_live(e):
             self._timers.see_end_of_call(call, reply, e)
@@ -229,11 +202,11 @@ class Dispatcher:
                 self._catching_up.see_end_of_call(call, call.leader, reply, e)
 
     def _see_delivered(self, e: j.Delivered) -> None:
-        call = self._cluster.calls.pop(e.call, None)
+        call = self._cluster.see_delivered(e)
         if call is None:
             return
-        reply = call.reply_fields.read(e.reply)
-        if call.kind == "vote":
+        reply = call.reply
+        if call.known_kind == "vote":
             self._elections.see_reply(call, reply)
         if call.began is None:
             return
@@ -242,26 +215,27 @@ class Dispatcher:
             self._commitment.may_know(e, self._commitment.may_be_known_to(call.sent.to))
         term = reply.term if reply.term and reply.term > 0 else 0
         if term:
-            self._cluster.first_seen.setdefault(term, e.number)
             self._terms.see_term_in_reply(call)
-        if call.kind not in PAPER_KINDS or not call.term or reply.sent is None:
+        if call.known_kind not in PAPER_KINDS or not call.term or reply.sent is None:
             return
         # A newer term is a refusal, even if the reply says success: some handlers set the term before they step down.
         is_current = term <= call.term
-        if is_current and call.kind == "vote" and reply.votegranted:
+        if is_current and call.known_kind == "vote" and reply.votegranted:
             self._see_vote(call, call.began, e)  # first: a second vote is worse than the older term in it
         self._terms.see_reply(call, call.began, reply, e)
         if is_current and call.leader is not None:
             self._see_reply_to_leader(call, call.began, call.leader, reply, e)
 
-    def _see_vote(self, call: Call, began: j.Began, e: j.Delivered) -> None:
+    def _see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate = call.sent.to, call.sent.server
         self._elections.see_vote(call, began, e)
         self._commitment.check_vote(call, e)
         if self._cluster.durable and voter != candidate:
             self._storage.check_vote(voter, candidate, call.term, began, e)
 
-    def _see_reply_to_leader(self, call: Call, began: j.Began, leader: Leader, reply: Message, e: j.Delivered) -> None:
+    def _see_reply_to_leader(
+        self, call: RaftCall, began: j.Began, leader: Leader, reply: Message, e: j.Delivered
+    ) -> None:
         self._acknowledged.see_reply(call, began, reply, e)
         last = call.args.last
         if (
@@ -284,8 +258,8 @@ class Dispatcher:
         self._terms.see_asked(e)
 
     def _see_said(self, e: j.Said) -> None:
+        self._cluster.see_said(e)
         if e.term is not None and self._cluster.is_live(e):
-            self._cluster.first_seen.setdefault(e.term, e.number)
             if e.leads:
                 self._elections.see_claim(e.term, e)
             else:
@@ -293,6 +267,7 @@ class Dispatcher:
         self._terms.see_said(e)
 
     def _see_took(self, e: j.Took) -> None:
+        self._cluster.see_took(e)
         self._logs.see_took(e)
 
     def _see_applied(self, e: j.Applied) -> None:
@@ -302,12 +277,11 @@ class Dispatcher:
             self._applying.see_applied(e)
 
     def _see_made_snapshot(self, e: j.MadeSnapshot) -> None:
+        self._cluster.see_made_snapshot(e)
         if type(e.index) is int:
-            self._cluster.note_snapshot(e.server, e.index)
             self._saved_snapshots.see_made(e)
 
     def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        if type(e.index) is int:
-            self._cluster.note_snapshot(e.server, e.index)
-            if self._cluster.is_live(e):
-                self._applying.see_applied_snapshot(e)
+        self._cluster.see_applied_snapshot(e)
+        if type(e.index) is int and self._cluster.is_live(e):
+            self._applying.see_applied_snapshot(e)

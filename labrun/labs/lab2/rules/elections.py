@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
@@ -67,12 +67,12 @@ class Elections:
             if vote is not None and self._cluster.virtual and e.time >= vote.time + REACTION_TIME:
                 self._check_own_vote(e.server, term, vote.server, vote, e)
 
-    def see_reply(self, call: Call, reply: Message) -> None:
+    def see_reply(self, call: RaftCall, reply: Message) -> None:
         """Note any reply to RequestVote. It may be a vote unless it is a plain refusal."""
         if reply.votegranted is not False or reply.says_more:
             self._supporters[call.sent.server, call.term].add(call.sent.to)
 
-    def see_vote(self, call: Call, began: j.Began, e: j.Delivered) -> None:
+    def see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate, term = call.sent.to, call.sent.server, call.term
         self._check_one_vote(voter, candidate, term, e)
         candidacy = self._candidacies.get((voter, term))

@@ -96,8 +96,7 @@ class Logs:
             return
         self.starts[e.term, e.server][e.index] = e.command
         self.highest_index = max(self.highest_index, e.index)
-        self._cluster.first_seen.setdefault(e.term, e.number)
-        leader = self._cluster.leaders.get((e.term, e.server))
+        leader = self._cluster.leader_of.get((e.term, e.server))
         if leader is not None and e.index in leader.log:
             self._compare_with_start(e.command, e.term, leader.log[e.index])
 

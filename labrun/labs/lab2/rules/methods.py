@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
-from labrpc import Request
-from labrun.labs.lab2.model.message_fields import SPELT, Fields, Vocabulary, is_prevote
+from labrun.labs.lab2.model.message_fields import SPELT, Fields, Method, Vocabulary
 from labrun.labs.lab2.rules.findings import Findings
 
 MAX_NAME = 60  # characters of a method in a message
@@ -33,32 +30,21 @@ RULES_OF_LOG_FIELDS = {
 """The rules that need each field. Those about logs matter only in a trial in which Start has accepted a command."""
 
 
-class Method(NamedTuple):
-    name: str
-    kind: str  # a value of METHODS, or "other"
-    args: Fields
-    reply: Fields
-    is_unknown: bool  # whether it is neither in the paper nor a PreVote
-
-
 class Methods:
     def __init__(self, vocabulary: Vocabulary, findings: Findings) -> None:
         self.vocabulary = vocabulary
         self.have_unknown_names = False
+        self.seen: set[Method] = set()
         self._findings = findings
-        self._methods: dict[tuple[str, type, type], Method] = {}
 
-    def of(self, request: Request) -> Method:
-        key = request.method, request.args_type, request.reply_type
-        return self._methods.get(key) or self._methods.setdefault(key, self._add(request))
-
-    def _add(self, request: Request) -> Method:
-        kind = self.vocabulary.kind_of(request.method)
-        args, reply = self.vocabulary.args_of(request), self.vocabulary.reply_of(request)
-        self.have_unknown_names |= self.vocabulary.has_unknown_names(request)
+    def see(self, method: Method) -> None:
+        """Note the first Call of a method."""
+        kind, args = method.kind, method.args
+        self.seen.add(method)
+        self.have_unknown_names |= method.has_unknown_names
         if kind != "other":
             self._note_missing_fields(args, kind)
-            self._note_missing_fields(reply, f"{kind} reply")
+            self._note_missing_fields(method.reply, f"{kind} reply")
         if args.has("entries") and (args.entry is None or args.entry.missing):
             self._findings.skip_logs(
                 f"the contents of logs, because Term and Command are not recognised in the entries of {args.name}; "
@@ -69,7 +55,6 @@ class Methods:
                 f"votes, because {args.name} has {args.own[0][0]}, which is not in Figure 2; remove it, or send "
                 "PreVotes by a method PreVote"
             )
-        return Method(request.method[:MAX_NAME], kind, args, reply, kind == "other" and not is_prevote(request.method))
 
     def _note_missing_fields(self, fields: Fields, kind: str) -> None:
         if not fields.defaults:
@@ -87,17 +72,17 @@ class Methods:
 
     def can_read_logs(self) -> bool:
         """Whether the names in all methods allow the rules about logs. If not, another line says so."""
-        appends = [method.args for method in self._methods.values() if method.kind == "append"]
+        appends = [method.args for method in self.seen if method.kind == "append"]
         if not appends:
-            return not any(method.is_unknown for method in self._methods.values())
+            return not any(method.is_unknown for method in self.seen)
         return all(
             args.has("term") and args.has("prevlogindex") and args.entry and not args.entry.missing for args in appends
         )
 
     def unknown(self, has_log: bool) -> list[str]:
         """Say which rules are not checked because of methods that are not recognised."""
-        names = " and ".join(sorted({method.name for method in self._methods.values() if method.is_unknown})[:3])
-        kinds = {method.kind for method in self._methods.values()}
+        names = " and ".join(sorted({method.name[:MAX_NAME] for method in self.seen if method.is_unknown})[:3])
+        kinds = {method.kind for method in self.seen}
         lines = [
             f"not checked: {rules}, because servers call {names}, and no method is recognised as {name}; use this name"
             for kind, name, rules in (

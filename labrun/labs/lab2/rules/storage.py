@@ -48,7 +48,11 @@ class Storage:
         snapshot.
         """
         entry = leader.log.get(index)
-        if entry is None or (entry.term, server) in self._cluster.leaders or self._cluster.snapshot_of[server] >= index:
+        if (
+            entry is None
+            or (entry.term, server) in self._cluster.leader_of
+            or self._cluster.snapshot_of[server] >= index
+        ):
             return
         if self._last_save.get(server, 0) < self._logs.entries[index][entry.term].sent.number:
             other = ", or it has another entry at this index" if self._cluster.snapshot_of[server] else ""

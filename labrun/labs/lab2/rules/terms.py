@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, REACTION_TIME, NewerTerm, NewerTerms
@@ -23,22 +23,22 @@ class Terms:
         self._missing_terms: dict[str, str] = {}  # by kind of request: a reply that should have had a term
         self._state_calls: dict[tuple[int, int], list[float]] = defaultdict(list)  # by instance: times of GetState
         self._unadopted: dict[tuple[int, int, int], j.Ended] = {}  # by instance and term: first reply with an older one
-        self._first_replies: dict[int, tuple[Call, int, j.Delivered]] = {}  # by candidate: with the reply's term
+        self._first_replies: dict[int, tuple[RaftCall, int, j.Delivered]] = {}  # by candidate: with the reply's term
         self._last_call_ended: dict[int, float] = {}  # by server
 
     def see_crash(self, e: j.Crash) -> None:
         self._newer_terms.see_crash(e)
         self._first_replies.pop(e.server, None)
 
-    def see_end_of_call(self, call: Call, e: j.OfCall) -> None:
+    def see_end_of_call(self, call: RaftCall, e: j.OfCall) -> None:
         self._newer_terms.see_end_of_call(call.sent, e)
         if self._cluster.is_live(e):
             self._last_call_ended[e.server] = e.time
 
-    def see_term_in_reply(self, call: Call) -> None:
-        self._kinds_with_terms.add(call.kind)
+    def see_term_in_reply(self, call: RaftCall) -> None:
+        self._kinds_with_terms.add(call.known_kind)
 
-    def see_reply(self, call: Call, began: j.Began, reply: Message, e: j.Delivered) -> None:
+    def see_reply(self, call: RaftCall, began: j.Began, reply: Message, e: j.Delivered) -> None:
         """Check a delivered reply to a request of the paper."""
         term = reply.term if reply.term and reply.term > 0 else 0
         if term > call.term and (reply.votegranted or reply.success):
@@ -47,12 +47,12 @@ class Terms:
             self._see_missing_term(call, e)
         elif term != call.term or reply.votegranted or reply.success:  # a refusal may repeat the request's term
             self._see_reply_term(call, began, term, e)
-        if call.kind == "vote" and self._cluster.is_live(e):
+        if call.known_kind == "vote" and self._cluster.is_live(e):
             first = self._first_replies.get(e.server)
             if first is None or first[0].term < call.term:
                 self._first_replies[e.server] = call, term, e
 
-    def _see_reply_term(self, call: Call, began: j.Began, term: int, e: j.Delivered) -> None:
+    def _see_reply_term(self, call: RaftCall, began: j.Began, term: int, e: j.Delivered) -> None:
         """5.1: the current term "increases monotonically over time"; Figure 2, State: the same of currentTerm.
 
         A handler that began after the delivery of an earlier reply must know the term in that reply. But if the
@@ -70,10 +70,10 @@ class Terms:
         if term > before:
             self._terms[server] = term, e
         # A leader may ignore replies to requests from before its election.
-        if term > call.term > 0 and call.kind != "vote" and call.term == self._cluster.term_sent[e.server]:
-            self._newer_terms.see_reply(term, call.sent, (other.sent for other in self._cluster.calls.values()), e)
+        if term > call.term > 0 and call.known_kind != "vote" and call.term == self._cluster.term_sent[e.server]:
+            self._newer_terms.see_reply(term, call.sent, (other.sent for other in self._cluster.open_calls.values()), e)
 
-    def _check_refusal(self, call: Call, began: j.Began, term: int) -> None:
+    def _check_refusal(self, call: RaftCall, began: j.Began, term: int) -> None:
         """Figure 2, RequestVote and AppendEntries, rule 1: "Reply false if term < currentTerm".
 
         This is a warning, because the sender steps down when it sees the newer term in the reply.
@@ -86,7 +86,7 @@ class Terms:
             )
             self._findings.warn("accepts an older term", text)
 
-    def see_handled(self, call: Call, began: j.Began, reply: Message, e: j.Ended) -> None:
+    def see_handled(self, call: RaftCall, began: j.Began, reply: Message, e: j.Ended) -> None:
         """Figure 2, All Servers, rule 2: a server adopts a newer term in a request.
 
         A handler may fill in its reply before it adopts the term, so only a later reply counts. Requests for votes do
@@ -114,7 +114,7 @@ class Terms:
         call, newer, reply = self._first_replies[e.server]
         is_prompt = reply.time <= call.sent.time + MAX_REPLY_TIME
         has_had_time = e.time >= self._last_call_ended[e.server] + REACTION_TIME
-        if call.term < term < newer and is_prompt and has_had_time and not self._cluster.is_calling(e.server):
+        if call.term < term < newer and is_prompt and has_had_time and not self._cluster.is_calling(e):
             text = (
                 f"server {e.server} asked for votes in term {term} at {time_of(e)}, though server {call.sent.to} had "
                 f"answered it with term {newer} at {time_of(reply)}; adopt the newer term of every reply (Figure 2, "
@@ -122,14 +122,14 @@ class Terms:
             )
             self._findings.warn("ignores a newer term", text)
 
-    def _see_missing_term(self, call: Call, e: j.Delivered) -> None:
+    def _see_missing_term(self, call: RaftCall, e: j.Delivered) -> None:
         """Figure 2, RequestVote and AppendEntries, Results: "term: currentTerm, for [the sender] to update itself".
 
         Some solutions set the term only in refusals, so `see_end` decides. Such a Raft can be safe: an old leader
         learns the newer term from later requests.
         """
-        if call.kind not in self._missing_terms and call.reply_fields.has("term"):
-            self._missing_terms[call.kind] = (
+        if call.known_kind not in self._missing_terms and call.method.reply.has("term"):
+            self._missing_terms[call.known_kind] = (
                 f"server {call.sent.to} was in term {call.newer_term} and answered a {call.sent.request.method} of "
                 f"term {call.term} with Term 0 at {time_of(e)}"
             )

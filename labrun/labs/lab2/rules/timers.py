@@ -10,7 +10,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Call, Cluster
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME
@@ -35,8 +35,8 @@ class _Timer:
 
     # As a follower: a series of heartbeats without a pause, and its last vote.
     first_heartbeat: j.Began | None = None
-    last_heartbeat: tuple[Call, j.Began] | None = None
-    last_vote: tuple[Call, j.Began] | None = None
+    last_heartbeat: tuple[RaftCall, j.Began] | None = None
+    last_vote: tuple[RaftCall, j.Began] | None = None
     reset: float | None = None  # s, of its start or its last heartbeat, until something else may have reset the timer
     first_timeouts: list[float] = field(default_factory=list)  # s, from there to an election
 
@@ -83,7 +83,7 @@ class Timers:
             timer.newest_term = term
         timer.quiet_since, timer.outdated = e.time, 0
 
-    def see_began(self, call: Call, e: j.Began) -> None:
+    def see_began(self, call: RaftCall, e: j.Began) -> None:
         timer = self._timers[e.server]
         timer.reset = None
         if call.term > timer.newest_term:
@@ -94,19 +94,19 @@ class Timers:
         else:
             timer.election, timer.quiet_since, timer.outdated = None, e.time, 0
 
-    def see_handled(self, call: Call, began: j.Began, reply: Message) -> None:
+    def see_handled(self, call: RaftCall, began: j.Began, reply: Message) -> None:
         """Note a request that a live instance has answered."""
         timer = self._timers[began.server]
         if reply.term is None or reply.term > call.term or call.term < timer.newest_term:
             return
-        if reply.votegranted and call.kind == "vote" and call.sent.server != began.server:
+        if reply.votegranted and call.known_kind == "vote" and call.sent.server != began.server:
             timer.last_vote = call, began
         elif call.leader is not None and call.sent.server != began.server:
             if timer.last_heartbeat is None or abs(began.time - timer.last_heartbeat[1].time) > MIN_TIMEOUT:
                 timer.first_heartbeat = began
             timer.last_heartbeat, timer.reset = (call, began), began.time
 
-    def see_end_of_call(self, call: Call, reply: Message | None, e: j.OfCall) -> None:
+    def see_end_of_call(self, call: RaftCall, reply: Message | None, e: j.OfCall) -> None:
         """Note that a Call of a live instance has ended, with a reply or without one."""
         timer = self._timers[e.server]
         timer.quiet_since, timer.outdated = e.time, 0
@@ -133,7 +133,7 @@ class Timers:
         elif timer.reset is not None:
             timer.first_timeouts.append(e.time - timer.reset)
         is_hasty = timer.election is not None and timer.timeouts[-1] < MIN_TIMEOUT
-        timer.hasty = timer.hasty + 1 if is_hasty and self._cluster.is_calling(e.server) else 0
+        timer.hasty = timer.hasty + 1 if is_hasty and self._cluster.is_calling(e) else 0
         if timer.hasty == MAX_HASTY:
             text = (
                 f"server {e.server} started {MAX_HASTY} elections in a row until {time_of(e)}, each less than "
@@ -172,7 +172,7 @@ class Timers:
         """A leader goes on until it sees a newer term (section 5.2, Figure 4), or loses contact with its followers."""
         if timer.last_sent is None or timer.newest_term > timer.term:
             return
-        if timer.last_sent.time - timer.untroubled_since >= STEADY and not self._cluster.is_calling(e.server):
+        if timer.last_sent.time - timer.untroubled_since >= STEADY and not self._cluster.is_calling(e):
             text = (
                 f"server {e.server} led term {timer.term} until {time_of(timer.last_sent)}, and {action} at "
                 f"{time_of(e)}, though its followers had answered and it had seen no newer term; a leader steps down "
@@ -180,13 +180,13 @@ class Timers:
             )
             self._findings.warn("needless election", text)
 
-    def _check_silence(self, timer: _Timer, call: Call, e: j.Began) -> None:
+    def _check_silence(self, timer: _Timer, call: RaftCall, e: j.Began) -> None:
         """Only the current leader and a granted vote reset the timer. A server may also wait for its own Calls."""
         if timer.election is None or len(timer.timeouts) < MIN_TIMEOUTS or not self._cluster.virtual:
             return
         usual, silence = max(timer.timeouts), e.time - timer.quiet_since
         is_pestered = timer.outdated > silence / usual
-        if silence > max(MIN_SILENCE, MAX_GROWTH * usual) and is_pestered and not self._cluster.is_calling(e.server):
+        if silence > max(MIN_SILENCE, MAX_GROWTH * usual) and is_pestered and not self._cluster.is_calling(e):
             text = (
                 f"server {e.server} had no leader and started no election in the {silence:.1f} s before {time_of(e)}, "
                 f"while it got {timer.outdated} requests of older terms, such as a {call.sent.request.method}; its "

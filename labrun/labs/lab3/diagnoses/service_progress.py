@@ -139,7 +139,7 @@ def _end_of_term(trial: TrialIndex, entry: Entry) -> float | None:
     server, term = entry.took.server, entry.took.term or 0
     times = [b.time for c, b in trial.received("vote", "append") if c.sent.to == server and (c.term or 0) > term]
     replies = (c for c in trial.calls.values() if c.sent.server == server and c.reply_term > term)
-    return min([*times, *(call.ended for call in replies if call.ended)], default=None)
+    return min([*times, *(call.returned for call in replies if call.returned)], default=None)
 
 
 def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[str]:

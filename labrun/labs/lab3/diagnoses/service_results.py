@@ -143,9 +143,7 @@ def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradictio
 def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> Iterator[str]:
     """Describe each time that a server received a snapshot, or restarted with one, that ends at one of some indices."""
     known = service.trial.servers[server]
-    received = {
-        call.message.lastincludedindex for call, _ in service.trial.received("install") if call.sent.to == server
-    }
+    received = {call.args.lastincludedindex for call, _ in service.trial.received("install") if call.sent.to == server}
     for snapshot in known.applied_snapshots:
         if snapshot.index in indices and snapshot.index in received:
             yield f"server {server} received a snapshot from the leader (up to index {snapshot.index}, {at(snapshot)})"

@@ -10,7 +10,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from labrpc import Request
 from labrun.labs.lab2.model.message_fields import Fields, kind_of, likely_kind
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import Monitor
@@ -77,7 +76,7 @@ def test_method_is_recognised_by_its_words(kind: str, names: str) -> None:
 )
 def test_kind_of_a_single_request_is_guessed_from_its_types(method: str, types: list[Any], kind: str) -> None:
     args = make_dataclass("Args", [(f"f{i}", of, field(default=None)) for i, of in enumerate(types)])
-    assert likely_kind(Request("end", f"Raft.{method}", args, b"", args)) == kind
+    assert likely_kind(f"Raft.{method}", args) == kind
 
 
 # --- values --------------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@ their values.
 from labrun.labs.lab2.model.message_fields.decoded import field_of, may_be_prevote, number_of
 from labrun.labs.lab2.model.message_fields.fields import Fields, Message
 from labrun.labs.lab2.model.message_fields.names import FIGURE, METHODS, SPELT, UNUSED_FIELDS, is_prevote, kind_of
-from labrun.labs.lab2.model.message_fields.vocabulary import Recognised, Vocabulary, likely_kind
+from labrun.labs.lab2.model.message_fields.vocabulary import Method, Recognised, Vocabulary, likely_kind
 
 __all__ = [
     "FIGURE",
@@ -17,6 +17,7 @@ __all__ = [
     "UNUSED_FIELDS",
     "Fields",
     "Message",
+    "Method",
     "Recognised",
     "Vocabulary",
     "field_of",

@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from weakref import WeakKeyDictionary
 
 from labrpc import Request
 from labrun.labs.lab2.model.message_fields.fields import Fields, Key, Meaning
@@ -22,66 +21,56 @@ class Recognised:
     is_real_vote: bool = False  # whether no additional field of RequestVote marks a PreVote
 
 
+@dataclass(eq=False)
+class Method:
+    """A method that servers call, with the fields of the classes that they pass."""
+
+    name: str  # such as "Raft.AppendEntries"
+    kind: str  # a value of METHODS, or "other"
+    likely_kind: str  # the same, with a guess in place of "other", for callers to which a wrong guess does no harm
+    args: Fields  # their `kind` is "other" for a RequestVote that may be a PreVote
+    reply: Fields
+    is_unknown: bool  # whether it is neither in the paper nor a PreVote
+
+    @property
+    def has_unknown_names(self) -> bool:
+        """Whether the values in a trial may tell more about this method."""
+        args = self.args
+        if self.kind == "other":
+            return self.is_unknown
+        if args.kind != self.kind or (args.has("entries") and (args.entry is None or args.entry.missing)):
+            return True
+        return any(fields.own and fields.missing for fields in (args, self.reply))
+
+
 class Vocabulary:
     """Finds kinds and fields by their names, and by `recognised`, which is the result of `recognition`."""
 
     def __init__(self, recognised: Mapping[str, Recognised] | None = None, meaning: Meaning = meaning_of) -> None:
         self.recognised = recognised or {}  # by method
+        self.methods: dict[tuple[str, type, type], Method] = {}  # so far, by name and classes of args and reply
         self._meaning = meaning
-        self._args: dict[tuple[str, type], Fields] = {}
-        self._replies: dict[tuple[str, type], Fields] = {}
 
-    def kind_of(self, method: str) -> str:
-        """The kind of a method: a value of METHODS, or "other"."""
-        if method in self.recognised:
-            return self.recognised[method].kind
-        return METHODS.get(self._meaning(method.rpartition(".")[2], ""), "other")
+    def method_of(self, request: Request) -> Method:
+        key = request.method, request.args_type, request.reply_type
+        return self.methods.get(key) or self.methods.setdefault(key, self._describe(*key))
 
-    def args_of(self, request: Request) -> Fields:
-        """The fields of a request. Their `kind` is "other" for a RequestVote that may be a PreVote."""
-        key = request.method, request.args_type
-        if key not in self._args:
-            known = self._known(request.method)
-            fields = self._args[key] = Fields(request.args_type, known.kind, known.args, self._meaning)
-            if known.is_real_vote:
-                fields.kind = "vote"
-        return self._args[key]
-
-    def reply_of(self, request: Request) -> Fields:
-        """The fields of the reply to a request."""
-        key = request.method, request.reply_type
-        if key not in self._replies:
-            known = self._known(request.method)
-            kind = "other" if known.kind == "other" else f"{known.kind} reply"
-            self._replies[key] = Fields(request.reply_type, kind, known.reply, self._meaning)
-        return self._replies[key]
-
-    def has_unknown_names(self, request: Request) -> bool:
-        """Whether the values in a trial may tell more about the method of a request."""
-        kind, args, reply = self.kind_of(request.method), self.args_of(request), self.reply_of(request)
+    def _describe(self, name: str, args_type: type, reply_type: type) -> Method:
+        named_kind = METHODS.get(self._meaning(name.rpartition(".")[2], ""), "other")
+        known = self.recognised.get(name) or Recognised(named_kind)
+        kind = known.kind
+        args = Fields(args_type, kind, known.args, self._meaning)
+        if known.is_real_vote:
+            args.kind = "vote"
         if kind == "other":
-            return not is_prevote(request.method)
-        if args.kind != kind or (args.has("entries") and (args.entry is None or args.entry.missing)):
-            return True
-        return any(fields.own and fields.missing for fields in (args, reply))
-
-    def _known(self, method: str) -> Recognised:
-        return self.recognised.get(method) or Recognised(self.kind_of(method))
+            reply = Fields(reply_type, kind, known.reply, self._meaning)
+            return Method(name, kind, likely_kind(name, args_type), args, reply, is_unknown=not is_prevote(name))
+        reply = Fields(reply_type, f"{kind} reply", known.reply, self._meaning)
+        return Method(name, kind, kind, args, reply, is_unknown=False)
 
 
-# By class and method. A cache that kept a solution's class would keep its whole world.
-_likely_kinds: WeakKeyDictionary[type, dict[str, str]] = WeakKeyDictionary()
-
-
-def likely_kind(request: Request) -> str:
-    """Guess the kind of a request from its method and its class, for callers to which a wrong guess does no harm."""
-    kinds = _likely_kinds.setdefault(request.args_type, {})
-    if request.method not in kinds:
-        kinds[request.method] = _likely_kind(request.method, request.args_type)
-    return kinds[request.method]
-
-
-def _likely_kind(method: str, cls: type) -> str:
+def likely_kind(method: str, cls: type) -> str:
+    """Guess the kind of a request from its method and the class of its args."""
     if kind_of(method) != "other" or is_prevote(method):
         return kind_of(method)
     fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()

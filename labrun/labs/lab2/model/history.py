@@ -1,0 +1,209 @@
+"""The whole history of one group of Rafts in a finished trial, for diagnoses and views.
+
+    history = History(journal.events)
+
+The values in its messages show the meaning of unknown names (`recognition`). Unlike the facts of a Cluster, the answers
+here include crashed instances, and some are only likely.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.message_fields import Fields, Vocabulary
+from labrun.labs.lab2.model.recognition import recognise
+from labwatch import journal as j
+
+HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
+HELD_REPLY = 0.3  # s on the way, after which a reply counts as held back. A hunt does that without an event
+
+
+@dataclass
+class Leadership:
+    """The AppendEntries of a leader in one term."""
+
+    server: int
+    term: int
+    last: float = 0.0  # s, when the last one was sent
+    commit: int = 0  # its highest LeaderCommit
+    successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and last index of the message
+
+    def accepted(self, index: int, since: float = 0.0) -> dict[int, float]:
+        """By follower: the time (s) of its first reply, from `since` on, that accepts entries up to `index`."""
+        found: dict[int, float] = {}
+        for time, follower, last in sorted(self.successes):
+            if last >= index and time >= since:
+                found.setdefault(follower, time)
+        return found
+
+
+class History(Cluster):
+    """The events of a trial, by server and by RPC."""
+
+    def __init__(self, events: Sequence[j.Event]) -> None:
+        super().__init__(Vocabulary(recognise(events)), keeps_calls=True)
+        self.elections: dict[tuple[int, int, int], list[RaftCall]] = defaultdict(list)  # by instance and term
+        self.put: dict[int, dict[int, j.Applied]] = defaultdict(dict)  # by index and server: first command on applyCh
+        self.started: dict[tuple[int, int | None], j.Took] = {}  # by server and index: commands that Start accepted
+        self.accepted: list[j.Took] = []  # all commands that Start accepted, in order
+        self.wrong_start: j.Took | None = None
+        self.wrong_state: j.Said | None = None
+        self.classes: dict[tuple[type, str], Fields] = {}  # of the messages that were sent, by class and kind
+        self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
+        self._terms: Counter[int] = Counter()  # by server: the highest term in requests that it sent or received
+        self.read(events)
+
+    # --- reading the events ---
+
+    def see_sent(self, e: j.Sent) -> RaftCall | None:
+        if call := super().see_sent(e):
+            self.classes[e.request.args_type, call.method.kind] = call.method.args
+            self._see_term(e.server, call)
+            if call.kind == "vote" and call.args.term is not None:
+                self.elections[e.server, e.incarnation, call.term].append(call)
+            elif call.kind == "append" and call.method.args.own:
+                has_snapshots = any(s.snapshots or (s.saves and s.saves[-1].snapshot) for s in self.servers.values())
+                self.counts_from_snapshots |= bool(call.method.args.offset(call.args, has_snapshots))
+        return call
+
+    def see_began(self, e: j.Began) -> RaftCall | None:
+        if call := super().see_began(e):
+            call.is_outdated = self._terms[e.server] > call.term
+            self._see_term(e.server, call)
+        return call
+
+    def _see_term(self, server: int, call: RaftCall) -> None:
+        if call.kind in HANDLERS:  # a PreVote may contain a term in which no server is
+            self._terms[server] = max(self._terms[server], call.term)
+
+    def see_ended(self, e: j.Ended) -> RaftCall | None:
+        call = super().see_ended(e)
+        if call and e.reply is not None:
+            self.classes[call.sent.request.reply_type, call.method.reply.kind] = call.method.reply
+        return call
+
+    def see_said(self, e: j.Said) -> None:
+        super().see_said(e)
+        if e.term is None or e.leads is None:
+            self.wrong_state = self.wrong_state or e
+        else:
+            self.servers[e.server].states.append((e.time, e.incarnation, e.term, e.leads))
+
+    def see_took(self, e: j.Took) -> None:
+        super().see_took(e)
+        if None in (e.index, e.term, e.leads):
+            self.wrong_start = self.wrong_start or e
+        if e.leads is not False:
+            self.started.setdefault((e.server, e.index), e)
+            self.accepted.append(e)
+
+    def see_applied(self, e: j.Applied) -> None:
+        self.servers[e.server].put = True
+        if type(e.index) is int:
+            self.servers[e.server].applied[e.incarnation].append((e.time, e.index))
+            self.put[e.index].setdefault(e.server, e)
+
+    def see_ignored(self, e: j.Ignored) -> None:
+        self.servers[e.server].put = True
+        self.servers[e.server].ignored.append(e)
+
+    def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
+        super().see_applied_snapshot(e)
+        self.servers[e.server].put = True
+        self.servers[e.server].applied_snapshots.append(e)
+
+    def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
+        super().see_made_snapshot(e)
+        self.servers[e.server].made_snapshots.append(e)
+
+    # --- queries ---
+
+    @functools.cached_property
+    def own_fields(self) -> set[str]:
+        """The kinds of messages with fields that the paper does not have."""
+        return {kind for (_, kind), fields in self.classes.items() if fields.own}
+
+    @functools.cached_property
+    def has_other_methods(self) -> bool:
+        """Whether servers have sent RPCs that the paper does not have, such as PreVotes."""
+        return any(self.calls_of("other"))
+
+    @functools.cached_property
+    def replies_are_reordered(self) -> bool:
+        return any(
+            call.held_back or (call.delivered and call.ended and call.delivered.time - call.ended.time > HELD_REPLY)
+            for call in self.calls.values()
+        )
+
+    def calls_of(self, kind: str) -> Iterator[RaftCall]:
+        return (call for call in self.calls.values() if call.kind == kind)
+
+    def heartbeats(self) -> Iterator[RaftCall]:
+        """The AppendEntries without entries."""
+        return (call for call in self.calls_of("append") if not call.entries)
+
+    def received(self, *kinds: str) -> list[tuple[RaftCall, j.Began]]:
+        """The requests that reached a handler, in the order of their arrival."""
+        found = [(call, call.began) for call in self.calls.values() if call.began and call.kind in kinds]
+        return sorted(found, key=lambda pair: pair[1].number)
+
+    def has_field(self, kind: str, name: str) -> bool:
+        """Whether every class for this kind of message has the paper's field `name`."""
+        return all(fields.has(name) for (_, of), fields in self.classes.items() if of == kind)
+
+    def entries(self, call: RaftCall) -> Iterator[tuple[int, int | None, Any]]:
+        """The index, term and command of each entry in AppendEntries, if they have the paper's names."""
+        names = call.method.args.entry
+        if names is not None and names.has("command") and call.previous is not None and not self.counts_from_snapshots:
+            for index, data in enumerate(call.entries, call.previous + 1):
+                entry = names.decode(data)
+                yield index, entry.term, entry.command
+
+    def leaderships(self) -> list[Leadership]:
+        """The AppendEntries of each leader, by term."""
+        found: dict[tuple[int, int], Leadership] = {}
+        for call in self.calls_of("append"):
+            server, term = call.sent.server, call.term
+            if call.args.term is None or call.sent.to == server:
+                continue
+            leader = found.setdefault((server, term), Leadership(server, term))
+            leader.last, leader.commit = call.sent.time, max(leader.commit, call.commit)
+            if call.yes and call.delivered:
+                leader.successes.append((call.delivered.time, call.sent.to, call.last))
+        return list(found.values())
+
+    def counts_from_one(self) -> bool:
+        """Whether PrevLogIndex is known, and is 0 before the first entry, as in the paper, not -1 or 1."""
+        first = min((c.previous for c in self.calls_of("append") if c.previous is not None), default=-1)
+        return first == 0 and not self.counts_from_snapshots
+
+    def leaders(self) -> dict[tuple[int, int, int], tuple[float, bool]]:
+        """By server, incarnation and term: when it first acted as leader, and whether it sent AppendEntries."""
+        found: dict[tuple[int, int, int], tuple[float, bool]] = {}
+        for server, known in self.servers.items():
+            for time, incarnation, term, leads in known.states:
+                if leads:
+                    found.setdefault((server, incarnation, term), (time, False))
+        for call in self.calls_of("append"):
+            if call.args.term is not None:
+                who = call.sent.server, call.sent.incarnation, call.term
+                found[who] = min(call.sent.time, found.get(who, (call.sent.time, True))[0]), True
+        return found
+
+    @functools.cached_property
+    def terms(self) -> dict[int, list[tuple[float, int, int]]]:
+        """By server: the terms that it has sent or returned from GetState, as (s, term, incarnation), in order."""
+        found = defaultdict(list)
+        for server, known in self.servers.items():
+            found[server] = [(time, term, incarnation) for time, incarnation, term, _ in known.states]
+        for c in self.calls.values():
+            if c.kind in ("vote", "append") and c.term:
+                found[c.sent.server].append((c.sent.time, c.term, c.sent.incarnation))
+        for terms in found.values():
+            terms.sort()
+        return found
