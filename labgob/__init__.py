@@ -47,6 +47,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
+from itertools import chain
 from typing import Any, BinaryIO
 
 import msgspec
@@ -156,8 +157,8 @@ class LabDecoder:
         if dataclasses.is_dataclass(target) and not isinstance(target, type):
             return fill(data, target)
         value = decode(data, target)
-        if type(value) in (list, tuple, dict) and dataclass_in(target) is None:
-            for cls in list(registered.values()):
+        if registered and type(value) in (list, tuple, dict) and dataclass_in(target) is None:
+            for cls in _classes_in(value).intersection(registered.values()):
                 _allow_use_as_dict(cls)
         return value
 
@@ -237,6 +238,30 @@ def fill(data: bytes, instance: Any) -> Any:
 
 
 # --- earlier releases ----------------------------------------------------------------------------------------------
+
+
+def _classes_in(value: Any) -> set[type]:
+    """Return the classes of a decoded value and of all objects inside it."""
+    found: set[type] = set()
+    seen: set[int] = set()  # a `__post_init__` may link dataclasses in a cycle
+    level = [value]
+    while level:
+        classes = set(map(type, level))
+        found |= classes
+        inner: list[Any] = []
+        for cls in classes:
+            instances = (each for each in level if type(each) is cls)
+            if cls is dict:
+                inner += chain.from_iterable(map(dict.values, instances))
+            elif cls in (list, tuple):
+                inner += chain.from_iterable(instances)
+            elif dataclasses.is_dataclass(cls):
+                new = [each for each in instances if id(each) not in seen]
+                seen.update(map(id, new))
+                for name in struct_packer(cls).public:
+                    inner += (getattr(each, name, None) for each in new)
+        level = inner
+    return found
 
 
 def _allow_use_as_dict(cls: type) -> None:

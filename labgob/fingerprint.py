@@ -3,6 +3,9 @@
 An object counts as unchanged only if each field still holds the very same object. Equality would not do, because
 `1 == True == 1.0`. Dataclasses, lists, dicts, sets, tuples, enums and plain values are supported; other classes are
 not.
+
+Recording also makes a private copy of the recorded state. The caller encodes the copy, because another thread may
+change an entry while it is encoded, and change it back afterwards.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from __future__ import annotations
 import dataclasses
 import enum
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import chain
 from operator import is_
 from typing import Any
@@ -42,6 +45,7 @@ class RowFormat:
     """
 
     def __init__(self, cls: type, names: list[str]) -> None:
+        self._cls = cls
         self._names = names
         self._has_dict = cls.__dictoffset__ != 0  # not with slots
         if self._has_dict:
@@ -61,12 +65,28 @@ class RowFormat:
         held = instance.__dict__
         return [held[name] for name in self._names] if len(held) == len(self._names) else None
 
+    def new_instance(self, values: list[Any]) -> Any:
+        """Return an instance with these values in its fields, without calling code of the class."""
+        instance: Any = object.__new__(self._cls)
+        if self._has_dict:
+            instance.__dict__.update(zip(self._names, values, strict=False))
+        else:
+            for name, value in zip(self._names, values, strict=True):
+                object.__setattr__(instance, name, value)
+        return instance
+
 
 @functools.lru_cache(maxsize=256)
 def _row_format(cls: Any) -> RowFormat | None:
-    """Return the format for a dataclass. Return None for other classes, and if not all fields are sent."""
-    names = [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
+    """Return the format for a dataclass, or None if not all its fields are sent or its finalizer would see a copy."""
+    if not dataclasses.is_dataclass(cls) or hasattr(cls, "__del__"):
+        return None
+    names = [field.name for field in dataclasses.fields(cls)]
     return RowFormat(cls, names) if names and not any(name.startswith("_") for name in names) else None
+
+
+class Unsuitable(Exception):
+    """A value could change without the fingerprint noticing it."""
 
 
 class Fingerprint:
@@ -82,32 +102,35 @@ class Fingerprint:
     def count_objects(self) -> int:
         return sum(map(len, self._rows.values())) + len(self._containers)
 
-    def add(self, values: Iterable[Any], depth: int = MAX_DEPTH) -> bool:
-        """Record the state of the values. Return False if one of them could change unnoticed."""
-        for value in values:
-            if type(value) not in _IMMUTABLE:
-                parts = self._record(value) if depth else None
-                if parts is None or not self.add(parts, depth - 1):
-                    return False
-        return True
+    def add(self, values: list[Any], depth: int = MAX_DEPTH) -> list[Any]:
+        """Record the state of the values, and return copies that keep this state. Raises Unsuitable."""
+        if _IMMUTABLE.issuperset(map(type, values)):
+            return values
+        if not depth:
+            raise Unsuitable
+        return [value if type(value) in _IMMUTABLE else self._record(value, depth - 1) for value in values]
 
-    def _record(self, value: Any) -> Iterable[Any] | None:
-        """Record one object and return the objects that it holds, or None if it is not supported."""
+    def _record(self, value: Any, depth: int) -> Any:
+        """Record one object and the objects that it holds, and return its copy."""
         cls: Any = type(value)
         if row_format := _row_format(cls):
             parts = row_format.values_of(value)
-            if parts is not None:
-                row = (value, *parts)
-                self._rows.setdefault(row_format, []).append(row)
-                self._visited += (row, getattr(value, "__dict__", None), *row)
-            return parts
+            if parts is None:
+                raise Unsuitable
+            row = (value, *parts)
+            self._rows.setdefault(row_format, []).append(row)
+            self._visited += (row, getattr(value, "__dict__", None), *row)
+            return row_format.new_instance(self.add(parts, depth))
         if cls is list or cls is set:
-            return self._record_items(value)
+            return cls(self.add(self._record_items(value), depth))
         if cls is dict:
-            return self._record_items(value) + self._record_items(value.values())
+            keys, items = self._record_items(value), self._record_items(value.values())
+            return dict(zip(self.add(keys, depth), self.add(items, depth), strict=True))
         if cls is tuple or is_named_tuple(cls):
-            return tuple(value)
-        return (value.value,) if isinstance(value, enum.Enum) else None
+            return tuple.__new__(cls, self.add(list(value), depth))
+        if isinstance(value, enum.Enum) and type(value.value) in _IMMUTABLE:
+            return value
+        raise Unsuitable
 
     def _record_items(self, container: Any) -> list[Any]:
         items = list(container)

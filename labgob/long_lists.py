@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from labgob.fingerprint import Fingerprint
+from labgob.fingerprint import Fingerprint, Unsuitable
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -60,12 +60,10 @@ def _record_block(pack: ListPacker, elements: list[Any]) -> _Block | None:
     """Encode elements for reuse. Return None if they could change unnoticed, or cannot be encoded."""
     fingerprint = Fingerprint()
     try:
-        if not fingerprint.add(elements):
-            return None
-        data = _encode_elements(pack, elements)
-    except (AttributeError, KeyError, TypeError, ValueError, OverflowError, RuntimeError):
+        data = _encode_elements(pack, fingerprint.add(elements))
+    except (Unsuitable, AttributeError, KeyError, TypeError, ValueError, OverflowError, RuntimeError):
         return None  # the caller packs the elements, so the error is the same as for a short list
-    return _Block(elements, data, fingerprint) if fingerprint.is_current() else None  # another thread may write
+    return _Block(elements, data, fingerprint)
 
 
 class BlockCache:

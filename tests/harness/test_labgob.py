@@ -777,6 +777,20 @@ def test_registered_entries_of_a_plain_list_work_as_instances_and_as_dicts() -> 
     assert [Saved(**e) for e in log] == [Saved(e.get("Term", 0), e["Command"]) for e in log] == log
 
 
+def test_decode_changes_only_the_classes_that_it_returns() -> None:
+    inside, unrelated = (dataclasses.make_dataclass(name, [("Term", int, 0)]) for name in ("Inside", "Unrelated"))
+    labgob.Register(inside)
+    labgob.Register(unrelated)
+    w = io.BytesIO()
+    labgob.NewEncoder(w).Encode({"key": "value"})
+    labgob.NewEncoder(w).Encode({"log": [(1, inside(3))]})
+    d = labgob.NewDecoder(io.BytesIO(w.getvalue()))
+    assert d.Decode(dict[str, str]) == {"key": "value"}
+    assert not hasattr(inside, "__getitem__")
+    assert d.Decode(dict)["log"][0][1]["Term"] == 3
+    assert not any(hasattr(unrelated, name) for name in ("__getitem__", "keys", "get"))
+
+
 @dataclass(frozen=True)
 class Sparse:
     First: int = 0

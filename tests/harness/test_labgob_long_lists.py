@@ -304,6 +304,49 @@ def test_change_by_another_thread_during_the_encoding_is_not_kept() -> None:
     assert msgspec.msgpack.encode(cache.pack(pack_while_changed, log)) == msgspec.msgpack.encode(pack(log))
 
 
+@pytest.mark.parametrize(
+    ("entry", "change"),
+    [
+        (lambda: Entry(1), lambda e, value: setattr(e, "Term", value)),
+        (lambda: SlotEntry(1), lambda e, value: setattr(e, "Term", value)),
+        (lambda: Entry(1, [1]), lambda e, value: e.Command.__setitem__(0, value)),
+        (lambda: (1, {"k": Entry(1)}), lambda e, value: setattr(e[1]["k"], "Term", value)),
+        (lambda: TupleEntry(1, {1}), lambda e, value: (e.Command.clear(), e.Command.add(value))),
+    ],
+    ids=["field", "slot", "list", "nested", "set"],
+)
+def test_change_that_is_undone_during_the_encoding_is_not_kept(entry: Any, change: Any) -> None:
+    log = [entry() for _ in range(16)]
+    cache = long_lists.BlockCache()
+    is_racing = True
+
+    def pack(entries: list[Any]) -> list[Any]:
+        change(log[0], 2 if is_racing else 1)
+        packed = list(map(repr, entries))
+        change(log[0], 1)
+        return packed
+
+    for _ in range(3):
+        cache.pack(pack, log)
+    is_racing = False
+    assert msgspec.msgpack.encode(cache.pack(pack, log)) == msgspec.msgpack.encode(pack(log))
+
+
+def test_encoding_finalizes_no_entry() -> None:
+    finalized = []
+
+    @dataclass
+    class Finalized:
+        Term: int = 1
+
+        def __del__(self) -> None:
+            finalized.append(self.Term)
+
+    log = [Finalized() for _ in range(32)]
+    encode_until_reused(log)
+    assert finalized == []
+
+
 def test_item_that_moves_to_the_next_list_is_saved_there() -> None:
     log = [Entry(1, [1, 2]) for _ in range(300)]
     encode_until_reused(log)
