@@ -8,6 +8,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 
 from labsim import World
+from labsim.race.added_names import add_builtins
 from labwatch import Journal
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
@@ -36,5 +37,5 @@ class TrialRecorder(Recorder):
 
             instrument_tree(tree)
         add_hooks(tree)
-        self.prepare(module, path)
+        add_builtins(module, self.prepare(module, path))
         return compile(tree, path, "exec", dont_inherit=True)

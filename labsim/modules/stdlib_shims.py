@@ -6,7 +6,8 @@
   version of Python: `threading`, `queue`, `concurrent.futures` and others. `Shims.patches` then change a few of them,
   and each gives its reason.
 
-Only this module and labsim.scheduler.python_versions depend on how a version of Python is implemented.
+Only this module, labsim.modules.threading_patches and labsim.scheduler.python_versions depend on how a version of
+Python is implemented.
 """
 
 from __future__ import annotations
@@ -28,12 +29,12 @@ from typing import Any, NoReturn
 
 from labsim.errors import SimulationError
 from labsim.modules import unsupported
+from labsim.modules.threading_patches import NATIVE_ID_OFFSET, hash_by_number, patch_threading
 from labsim.modules.time_shims import datetime_replacements, time_replacements
 from labsim.scheduler.core import Scheduler
-from labsim.scheduler.primitives import UNORDERED, Lock, primitives_of
-from labsim.scheduler.simulated_thread import SimThread
+from labsim.scheduler.primitives import UNORDERED, Lock, missing_attribute, primitives_of
 from labsim.scheduler.thread_dump import thread_states
-from labsim.scheduler.thread_exit import Ended, ends_the_run
+from labsim.scheduler.thread_exit import Ended
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -45,10 +46,6 @@ REEXECUTED = frozenset({
 
 # The default size of pools depends on it, and a seed must give the same run on any machine.
 _PROCESSORS = 4
-
-# A thread's native id is its number plus this. Real ones are below 2**22, and idents are addresses, so neither can be
-# mistaken for a simulated thread's.
-_NATIVE_ID_OFFSET = 2**31
 
 
 def copy_module(module: ModuleType, **replaced: object) -> ModuleType:
@@ -92,7 +89,7 @@ class Shims:
             "multiprocessing.util": lambda util: atexit.unregister(util._exit_function),  # it would keep the world
             "queue": _patch_queue,
             "random": self._patch_random,
-            "threading": self._patch_threading,
+            "threading": lambda module: patch_threading(module, scheduler, self._primitives.handle),
         }
 
     def begin_again(self, seed: str) -> None:
@@ -112,11 +109,14 @@ class Shims:
         """Threads and locks. Names that only some versions of Python have are replaced where they exist."""
         s = self._scheduler
         lock, rlock, handle_type = self._primitives
+        allocate_lock = lock.__call__  # no class: up to 3.12, `threading.Lock | None` is an error
 
         def start_new_thread(function: Callable[..., object], args: tuple[Any, ...], kwargs: Any = None, /) -> int:
+            _check_callable(function)
             return s.start(function, args, kwargs or {}).number
 
         def start_joinable_thread(function: Callable[[], object], handle: Any = None, daemon: bool = True) -> Any:
+            _check_callable(function)
             if handle is None:
                 handle = handle_type()
             elif not isinstance(handle, handle_type):
@@ -146,10 +146,10 @@ class Shims:
             "_make_thread_handle": make_thread_handle,
             "_set_sentinel": set_sentinel,
             "_shutdown": lambda: None,
-            "allocate": lock,
-            "allocate_lock": lock,
+            "allocate": allocate_lock,
+            "allocate_lock": allocate_lock,
             "get_ident": lambda: s.current.number,
-            "get_native_id": lambda: _NATIVE_ID_OFFSET + s.current.number,
+            "get_native_id": lambda: NATIVE_ID_OFFSET + s.current.number,
             "lock": lock,
             "set_name": lambda name: None,
             "stack_size": lambda size=0: 0,  # without effect
@@ -210,122 +210,6 @@ class Shims:
 
         return _Sys(_current_frames=current_frames, _is_gil_enabled=lambda: True)  # one thread runs at a time
 
-    def _patch_threading(self, threading: Any) -> None:
-        s = self._scheduler
-        make_invoke_excepthook = threading._make_invoke_excepthook
-
-        def invoke_excepthook(thread: Any) -> None:
-            """Handle what a thread's function raises. The hook must not receive what ends threads or worlds."""
-            error = sys.exception()
-            assert error is not None
-            if not s.over and (isinstance(error, SystemExit) or not ends_the_run(error)):
-                make_invoke_excepthook()(thread)
-            else:
-                s.crashed(error)
-
-        def is_set(event: Any) -> bool:
-            """A scheduling point: a program may poll this without using any lock, and must let others run meanwhile."""
-            s.point("look at an Event")
-            if s.observer is not None and event._was_set:
-                s.observer.follows(event._cond._lock)  # an Event orders threads, as after wait()
-            return bool(event._flag)
-
-        def set(event: Any) -> None:
-            """Change the flag last, directly before the lock's release, which a thread that sees the flag follows."""
-            with event._cond:
-                event._cond.notify_all()
-                event._flag = event._was_set = True
-
-        class Started:
-            """A cheaper Event for the state of a Thread, for which no thread waits."""
-
-            _flag = False
-
-            def set(self) -> None:
-                self._flag = True
-
-            def clear(self) -> None:
-                self._flag = False
-
-            def is_set(self) -> bool:
-                s.point("look at an Event")
-                return self._flag
-
-        def start(thread: Any) -> None:
-            """Start the thread's activity, once."""
-            if not thread._initialized:
-                raise RuntimeError("thread.__init__() not called")
-            if thread._started.is_set():
-                raise RuntimeError("threads can only be started once")
-            s.start(thread._bootstrap, (), {}, register)
-            s.wait_after_start()
-
-        def register(simulated: SimThread) -> None:
-            """Do what the new thread does in the library, so that `start` need not wait for it."""
-            thread: Any = simulated.python
-            if is_old:
-                thread._tstate_lock = handle = self._primitives.handle()
-            else:
-                handle = getattr(thread, "_os_thread_handle", None) or thread._handle  # the name in 3.13
-            handle.begin(simulated)
-            thread._ident = number = simulated.number
-            if threading._HAVE_THREAD_NATIVE_ID:
-                thread._native_id = _NATIVE_ID_OFFSET + number
-            thread._started.set()
-            threading._active[number] = thread
-
-        def bootstrap(thread: Any) -> None:
-            """The life of a thread."""
-            try:
-                if threading._trace_hook:
-                    threading._sys.settrace(threading._trace_hook)
-                if threading._profile_hook:
-                    threading._sys.setprofile(threading._profile_hook)
-                context = getattr(thread, "_context", None)  # from 3.14 on
-                try:
-                    if context is None:
-                        thread.run()
-                    else:
-                        context.run(thread.run)
-                except:  # noqa: E722
-                    thread._invoke_excepthook(thread)
-            finally:
-                del threading._active[thread._ident]
-
-        def forget_at_end(dummy: Any) -> None:
-            """Forget the Thread object of a thread that `_thread` has started, when this thread ends."""
-            s.current.on_end.append(SimpleNamespace(release=lambda: threading._active.pop(dummy.ident, None)))
-
-        def wait_for_end(thread: Any, block: bool = True, timeout: float = -1) -> Any:
-            """Keep the lock, which the library forgets after the first join: it orders every thread that joins."""
-            thread._is_stopped = thread._tstate_lock.acquire(block, timeout)
-            return thread._is_stopped
-
-        def is_alive(thread: Any) -> bool:
-            """With the same scheduling points as in later versions."""
-            assert thread._initialized, "Thread.__init__() not called"
-            return bool(thread._started.is_set() and not wait_for_end(thread, False))
-
-        threading._sys = sys  # a new thread looks there for `stderr`, which takes long in a copy
-        threading._make_invoke_excepthook = lambda: invoke_excepthook
-        threading.Event.is_set, threading.Event.set, threading.Event._was_set = is_set, set, False
-        for cls in (threading.Thread, threading.Condition, threading.Event):
-            _hash_by_number(cls, s)
-        is_old = hasattr(threading.Thread, "_wait_for_tstate_lock")  # up to 3.12
-        if is_old:
-            threading.Thread.is_alive, threading.Thread._wait_for_tstate_lock = is_alive, wait_for_end
-        threading._dangling.add = lambda thread: None  # this set only serves CPython's own tests
-        # A real lock is enough, because there is no scheduling point between its acquire and release.
-        threading._active_limbo_lock = _thread.RLock()
-        threading.Thread.start, threading.Thread._bootstrap = start, bootstrap
-        # The library also has `local` in Python. The one in C distinguishes only OS threads.
-        import_ = threading.__builtins__["__import__"]
-        threading.local = import_("_thread")._local = import_("_threading_local").local
-        if hasattr(threading, "_thread_local_info"):  # from 3.13 on
-            threading._thread_local_info = threading.local()
-            threading._DeleteDummyThreadOnDel = forget_at_end  # the original needs the `local` in C
-        threading.Thread.__init__ = _with_globals(threading.Thread.__init__, Event=Started)
-
     def _patch_logging(self, module: Any) -> None:
         """The world has its own root logger, which passes its records on to the process's.
 
@@ -349,7 +233,7 @@ class Shims:
     def _patch_pool(self, pool: Any) -> None:
         """A ThreadPool uses a pipe to learn that there is work. Use a queue instead."""
 
-        class Notifier(pool.queue.SimpleQueue):  # type: ignore[misc]
+        class Notifier(pool.queue.Queue):  # type: ignore[misc]
             _reader = property(lambda notifier: notifier)
 
         def wait(notifiers: list[Any], timeout: float | None = None) -> None:
@@ -378,17 +262,15 @@ class Shims:
         self._random = random
 
     def _patch_futures_base(self, base: Any) -> None:
-        _hash_by_number(base.Future, self._scheduler)
+        hash_by_number(base.Future, self._scheduler)
         base.id = hash  # by which it sorts futures before it takes their locks
         # A pool's worker logs whatever ends it, and the end of the world is no error.
         base.LOGGER.addFilter(lambda record: not (record.exc_info and isinstance(record.exc_info[1], Ended)))
 
 
-def _with_globals(function: FunctionType, **replaced: object) -> FunctionType:
-    """A copy of a function that sees other values for some global names."""
-    copy = FunctionType(function.__code__, function.__globals__ | replaced, None, function.__defaults__)
-    copy.__kwdefaults__ = function.__kwdefaults__
-    return copy
+def _check_callable(function: object) -> None:
+    if not callable(function):
+        raise TypeError("first arg must be callable")
 
 
 def _patch_threading_local(module: Any) -> None:
@@ -399,7 +281,14 @@ def _patch_threading_local(module: Any) -> None:
 
 def _patch_queue(module: Any) -> None:
     """Let SimpleQueue work like Queue, whose lock orders the thread that gets an item after the one that put it."""
-    module.SimpleQueue = type("SimpleQueue", (module.Queue,), {"__module__": "_queue"})
+
+    def initialize(queue: Any) -> None:
+        """Take no `maxsize`."""
+        module.Queue.__init__(queue)
+
+    missing = {name: missing_attribute(name) for name in ("full", "join", "shutdown", "task_done")}
+    names = {"__module__": "_queue", "__init__": initialize, **missing}
+    module.SimpleQueue = type("SimpleQueue", (module.Queue,), names)
 
 
 def _ignore_order(module: ModuleType) -> None:
@@ -424,15 +313,3 @@ class _Sys(ModuleType):
 
     def __dir__(self) -> list[str]:
         return dir(sys)
-
-
-def _hash_by_number(cls: Any, scheduler: Scheduler) -> None:
-    """Number the instances, and use that as their hash: the library iterates over sets of them."""
-
-    def number(instance: Any) -> int:
-        if "_labsim_number" not in vars(instance):
-            scheduler.hashed += 1
-            instance._labsim_number = scheduler.hashed
-        return int(instance._labsim_number)
-
-    cls.__hash__ = number

@@ -17,7 +17,6 @@ from typing import Any, Protocol
 
 from labsim.race.access_history import Variable
 from labsim.race.attributes import attribute
-from labsim.race.instrument import PREFIX
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
 from labsim.scheduler.core import Scheduler
 
@@ -104,10 +103,6 @@ class AccessHooks:
         """`vars(obj)` or `obj.__dict__`."""
         self._variables.add_dict(obj)
         return vars(obj)
-
-    def locals(self, variables: dict[str, Any]) -> dict[str, Any]:
-        """The result of `locals()`, without the names that instrumenting has added."""
-        return {name: value for name, value in variables.items() if not name.startswith(PREFIX)}
 
     def _pattern(self, cls: Any, positions: int, *names: str) -> Any:
         """Return a class for a pattern `cls(...)` that also records the attributes that the pattern reads.

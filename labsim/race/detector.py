@@ -28,9 +28,10 @@ from typing import Any
 from labsim.code_origin import is_library
 from labsim.race.access_history import Access, Stack, ThreadState, Variable
 from labsim.race.access_hooks import AccessHooks
+from labsim.race.added_names import PREFIX, add_builtins
 from labsim.race.attributes import attribute, lock_of
 from labsim.race.deep_reads import DeepReads
-from labsim.race.instrument import MODULE, PREFIX
+from labsim.race.instrument import MODULE
 from labsim.race.report import Place, Race, RacingAccess, short_path
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables
 from labsim.race.vector_clocks import ThreadClock, VectorClocks
@@ -89,8 +90,7 @@ class Detector:
     def prepare(self, module: ModuleType) -> None:
         """Give a module what its instrumented code refers to: the hooks, and itself as the owner of its variables."""
         hooks = {PREFIX + name: getattr(self._hooks, name) for name in dir(self._hooks) if not name.startswith("_")}
-        vars(module)["__builtins__"] = vars(module)["__builtins__"] | hooks
-        vars(module)[MODULE] = module
+        add_builtins(module, hooks | {MODULE: module})
         self.variables.of(module)  # so that `_holder_of` finds what the module holds
 
     # The scheduler and its locks call the next six methods, in the thread that acts.

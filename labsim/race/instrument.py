@@ -12,7 +12,6 @@ The added calls are on the right. Their functions, the hooks, are in `labsim.rac
     len(self.log)             len(_length(_read(self, "log").log))
     case Raft(term=t):        case x(term=t):                              after x = _pattern(Raft, 0, "term")
     votes += 1                votes += _assign(activation, "votes", 1)     if an inner function uses `votes`
-    locals()                  _locals(locals())                            without the names that are added here
 
 A hook runs directly before the access, when the object, the index and the new value have been computed: the program may
 take the lock while it computes them.
@@ -34,10 +33,10 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
+from labsim.race.added_names import PREFIX
 from labsim.race.function_scopes import Comprehension, Function, Scope, assigned_name, defaults_and_decorators
 
-PREFIX = "_labsim_"  # of all added names. With two underscores, names in a class would be mangled
-MODULE = f"{PREFIX}module"  # the global variable that refers to the module itself
+MODULE = f"{PREFIX}module"  # the builtin that refers to the module itself
 
 _Block = ast.For | ast.With | ast.ExceptHandler | ast.match_case
 
@@ -67,7 +66,7 @@ _METHODS_THAT_READ_ARGUMENTS = {
 
 
 def instrument(path: str) -> CodeType:
-    """Compile a file with the calls added. It needs the hooks as builtins, and the global variable MODULE."""
+    """Compile a file with the calls added. It needs the hooks and MODULE as builtins."""
     tree = ast.parse(Path(path).read_bytes(), path)
     instrument_tree(tree)
     return compile(tree, path, "exec", dont_inherit=True)
@@ -233,8 +232,6 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
         called = self._full_name(node.func)
-        if called in ("locals", "vars") and not node.args:
-            return _hook("locals", node, at=node)
         if len(node.args) >= _ATTRIBUTE_BUILTINS.get(called, len(node.args) + 1) and not node.keywords:
             return _hook(called, *(self.visit(argument) for argument in node.args), at=node)
         hook = _HOOK_BY_FUNCTION.get(called)

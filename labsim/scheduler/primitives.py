@@ -13,6 +13,7 @@ Each world has subclasses of its own, with its scheduler as a class attribute, s
 
 from __future__ import annotations
 
+import _thread
 from collections import deque
 from threading import TIMEOUT_MAX
 from typing import Any, ClassVar, NamedTuple, NoReturn
@@ -113,17 +114,6 @@ class Lock:
 
     acquire_lock, release_lock, locked_lock = acquire, release, locked  # deprecated names, which still exist
 
-    # For a Condition, whose creation would otherwise raise and catch an exception for each missing method.
-
-    def _is_owned(self) -> bool:
-        return self._holder is not None
-
-    def _release_save(self) -> Any:
-        self.release()
-
-    def _acquire_restore(self, _: Any) -> None:
-        self.acquire()
-
     def _at_fork_reinit(self) -> None:
         self._holder = self._waiters = None
 
@@ -157,6 +147,8 @@ class RLock(Lock):
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         if self._holder is self._scheduler.current:
             self._scheduler.point("acquire", self)
+            if timeout != -1:
+                _check_timeout(blocking, timeout)
         elif not super().acquire(blocking, timeout):
             return False
         self._count += 1
@@ -198,7 +190,7 @@ def _check_timeout(blocking: bool, timeout: float) -> None:
         raise ValueError("can't specify a timeout for a non-blocking call")
     if timeout > TIMEOUT_MAX:
         raise OverflowError("timeout value is too large")
-    if timeout < 0:
+    if not timeout >= 0:  # also NaN
         raise ValueError("timeout value must be a non-negative number")
 
 
@@ -281,6 +273,22 @@ class Primitives(NamedTuple):
     handle: type[ThreadHandle]
 
 
+def missing_attribute(name: str) -> property:
+    """Return a property that hides an inherited method, which the class in C does not have."""
+
+    def refuse(instance: object) -> NoReturn:
+        cls = type(instance)
+        raise AttributeError(f"'{cls.__module__}.{cls.__name__}' object has no attribute {name!r}")
+
+    return property(refuse)
+
+
+def _missing_in(real: type) -> dict[str, property]:
+    """Hide the methods that only other locks have, or other versions of Python: `RLock.locked` exists from 3.14 on."""
+    names = "_recursion_count", "acquire_lock", "locked", "locked_lock", "release_lock"
+    return {name: missing_attribute(name) for name in names if not hasattr(real, name)}
+
+
 def primitives_of(scheduler: Scheduler) -> Primitives:
 
     def no_base(cls: type) -> NoReturn:
@@ -288,7 +296,7 @@ def primitives_of(scheduler: Scheduler) -> Primitives:
 
     bound: dict[str, Any] = {"_scheduler": scheduler, "__module__": "_thread", "__slots__": ()}
     return Primitives(
-        type("lock", (Lock,), {**bound, "__init_subclass__": no_base}),
-        type("RLock", (RLock,), bound),
+        type("lock", (Lock,), {**bound, **_missing_in(_thread.LockType), "__init_subclass__": no_base}),
+        type("RLock", (RLock,), {**bound, **_missing_in(_thread.RLock)}),
         type("_ThreadHandle", (ThreadHandle,), bound),
     )

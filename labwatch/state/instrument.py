@@ -23,7 +23,7 @@ import ast
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
-PREFIX = "_labsim_state_"  # of all added names. The race detector hides names with `_labsim_` from `locals()`
+PREFIX = "_labsim_state_"  # of all added names. labsim.race.added_names hides those with `_labsim_`
 
 CHANGING_METHODS = {
     "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
@@ -40,7 +40,7 @@ N = TypeVar("N", bound=ast.stmt | ast.expr)
 
 
 def add_hooks(tree: ast.Module) -> None:
-    """Instrument the functions of a module. It then needs the hooks as global variables, with PREFIX."""
+    """Instrument the functions of a module. It then needs the hooks as builtins, with PREFIX."""
     _Instrumenter().visit(tree)
     ast.fix_missing_locations(tree)
 

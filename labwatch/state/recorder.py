@@ -2,7 +2,7 @@
 
     recorder = Recorder(since, until)
     journal = recorder.start(clock, current_thread)
-    add_hooks(tree); recorder.prepare(module)           # for each module of the solution, before it is executed
+    add_hooks(tree); recorder.prepare(module, path)     # for each module of the solution; returns its hooks
     Trial(recorder.following("raft", Make), seed, out, journal) ...
     recording = recorder.finish(error)
 
@@ -83,14 +83,14 @@ class Recorder:
         self._journal = _ReportingJournal(clock, self._on_event)
         return self._journal
 
-    def prepare(self, module: ModuleType, path: str) -> None:
-        """Give a module of the solution the hooks that labwatch.state.instrument calls."""
+    def prepare(self, module: ModuleType, path: str) -> dict[str, object]:
+        """Note a module of the solution, and return the hooks that labwatch.state.instrument calls in it."""
         self._modules.add(module.__name__)
         self._files[path] = os.path.basename(path)
         hooks = {
             name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "waited", "raised")
         }
-        vars(module).update({PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()})
+        return {PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()}
 
     def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
         """Wrap Make, StartKVServer or MakeClerk, so that the fields of its results are recorded."""

@@ -112,6 +112,7 @@ def test_locals_contains_only_names_of_the_program(find: Find) -> None:
             match items:
                 case list(found): pass
             assert [*locals()] == [*vars()] and {*locals()} == {"items", "count", "add", "found"}
+            assert dir() == sorted(locals()) and not any("labsim" in name for name in globals())
     """
     assert find(source) == []
 

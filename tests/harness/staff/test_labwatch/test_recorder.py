@@ -296,3 +296,19 @@ def test_repetition_does_not_stop_in_a_debugger() -> None:
         sys.settrace(before)
     assert trial.recording.changes
     assert len(files) == 3
+
+
+@pytest.mark.parametrize("names", ["locals()", "vars()", "dir()", "(lambda: locals)()()", "eval('locals()')"])
+def test_program_sees_only_its_own_variables(tmp_path: Path, names: str) -> None:
+    body = f"""\
+term = 1
+self.log.append(Entry(term))
+[self.seen.add(each) for each in (1, 2)]
+assert sorted({names}) == ["self", "term"]
+self.queue.append(sorted({names}))
+assert self.queue[0] == ["self", "term"]
+assert not [name for name in globals() if "labsim" in name]
+assert vars(self)["term"] == 0 and "act" in dir(self) and (DEFINED, Defining.ALSO) == (1, 2)
+"""
+    top = "locals()['DEFINED'] = 1\nclass Defining:\n    vars()['ALSO'] = 2"
+    assert Program(tmp_path, body, top).act()
