@@ -6,9 +6,9 @@ pytest's report. The terminal and `report` show all records of a run.
 """
 
 from labrun import moved_modules  # noqa: F401 - the old paths of moved modules
-from labrun.lab_files import HARNESS, HOME, LAB, PACKAGES, SERVICE_HARNESS, TESTS
+from labrun.lab_files import HOME, LAB, PACKAGES, TESTS
 from labrun.solution import package_names
 
-__all__ = ["HARNESS", "HOME", "LAB", "PACKAGES", "SERVICE_HARNESS", "TESTS"]
+__all__ = ["HOME", "LAB", "PACKAGES", "TESTS"]
 
 package_names.claim()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 from pathlib import Path
 
-from labrun.lab_files import HARNESS, HOME, PACKAGES, SERVICE_HARNESS, STUDENT_PACKAGES, TESTS
+from labrun.lab_files import HARNESS, HOME, PACKAGES, STUDENT_PACKAGES, TESTS, file_of
 from labsim.code_origin import count_as_program, is_library, lies_in
 
 __all__ = ["is_harness", "is_library", "is_users", "lies_in"]
@@ -17,7 +17,7 @@ __all__ = ["is_harness", "is_library", "is_users", "lies_in"]
 _HARNESS = {
     *(str(HOME / package) for package in PACKAGES if package not in STUDENT_PACKAGES),
     *(str(HOME / package / name) for package in STUDENT_PACKAGES for name in ("__init__.py", "_harness")),
-    *(str(HOME / f"{module.replace('.', '/')}.py") for module in (*HARNESS, *SERVICE_HARNESS)),
+    *(str(file_of(module)) for module in HARNESS),
 }
 
 count_as_program(HOME / package for package in (*PACKAGES, "labgrade"))

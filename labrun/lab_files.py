@@ -1,60 +1,79 @@
-"""The one list of the lab's own files: its packages, its solutions with their skeletons, and its harness.
+"""The project's own files: its packages, the reference solutions with their skeletons, and the harness of each lab.
 
 Handouts, sandboxes, the lab's version and the checks of a solution all derive their files from this module.
 """
 
 from __future__ import annotations
 
+import functools
 import os
 from pathlib import Path
 
-HOME = Path(os.path.abspath(__file__)).parents[1]  # without `..`, which may not exist in a sandbox
+from labrun.home import HOME as HOME
+from labrun.home import TESTS as TESTS
+from labrun.labs import LABS, PIECES
+from labrun.labs.record import Lab
 
-PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun")
-"""The lab's packages, without those for staff."""
-
-STUDENT_PACKAGES = ("raft", "kvraft")
+STUDENT_PACKAGES = tuple(lab.package for lab in LABS)
 """The packages into which students put their own modules."""
+
+PACKAGES = ("labgob", "labrpc", *STUDENT_PACKAGES, "labsim", "labwatch", "labrun")
+"""The lab's packages, without those for staff."""
 
 LAB = [HOME / package for package in ("labgob", "labrpc", *STUDENT_PACKAGES)]
 """The folders of the packages that a lab test uses."""
 
-TESTS = HOME / "tests" if (HOME / "tests" / "test_2a.py").exists() else HOME / "labrun" / "lab"
-"""The folder of the lab's tests. In an installed wheel, it is the package labrun.lab."""
-
 MANIFEST = ".lab.json"
 """The file in a handout that describes what was handed out (labgrade.handout)."""
 
-RAFT_FILE = "raft/raft.py"
-SOLUTIONS = {
-    RAFT_FILE: "raft/skeleton.py",
-    **{f"kvraft/{name}.py": f"kvraft/skeleton/{name}.py" for name in ("server", "client", "common")},
-}
+SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece.files}
 """The files of the reference solutions, each with the skeleton that takes its place in a handout. Relative to HOME."""
 
+RAFT_FILE = PIECES[0].main_file
 REFERENCE_RAFT = HOME / RAFT_FILE
 RAFT_SKELETON = HOME / SOLUTIONS[RAFT_FILE]
-REFERENCE_SERVICE = HOME / "kvraft" / "server.py"
 REFERENCE_SERVICE_FILES = [HOME / file for file in SOLUTIONS if file != RAFT_FILE]
 
 
+def module_of(file: str) -> str:
+    """Return the name of the module in a file whose path is relative to HOME."""
+    return file.removesuffix(".py").replace("/", ".")
+
+
+def file_of(module: str) -> Path:
+    """Return the file of one of the project's modules or packages."""
+    path = HOME.joinpath(*module.split("."))
+    return path / "__init__.py" if path.is_dir() else path.with_suffix(".py")
+
+
+@functools.cache
 def _modules_in(package: str) -> list[str]:
     """The modules in a folder of the harness, without the one that installs an import finder."""
     files = sorted(file for file in os.listdir(HOME.joinpath(*package.split("."))) if file.endswith(".py"))
     return [f"{package}.{file[:-3]}" for file in files if file not in ("__init__.py", "released_names.py")]
 
 
-HARNESS = (
-    *("labgob", *_modules_in("labgob"), "labrpc", *_modules_in("labrpc"), *_modules_in("labrpc.harness")),
-    *("raft.api", "raft.config", "raft.persister", *_modules_in("raft._harness")),
-)
-"""The modules that a solution must not change."""
+SHARED_HARNESS = ("labgob", *_modules_in("labgob"), "labrpc", *_modules_in("labrpc"), *_modules_in("labrpc.harness"))
+"""The modules of the harness that all labs use."""
 
-SERVICE_HARNESS = ("kvraft.api", "kvraft.config", "kvraft.workload", *_modules_in("kvraft._harness"))
-"""The same for lab 3."""
+
+def harness_of(lab: Lab) -> tuple[str, ...]:
+    """Return the modules that a solution of a lab must not change."""
+    inner = [module for piece in lab.pieces if piece.package for module in _modules_in(f"{piece.package}._harness")]
+    return (*SHARED_HARNESS, *lab.harness_modules, *inner)
+
+
+HARNESS = tuple(dict.fromkeys(module for lab in LABS for module in harness_of(lab)))
+"""The modules of all labs' harnesses."""
+
+BASES = {module_of(piece.main_file): HOME / piece.main_file for piece in PIECES if piece.is_one_file}
+"""The reference solutions that another solution may import and build on, by their modules."""
 
 LAB_MODULES = frozenset(
-    [".".join(name.split(".")[:2]) for name in (*HARNESS, *SERVICE_HARNESS, "raft.raft", "raft.skeleton")]
+    [
+        *(".".join(module.split(".")[:2]) for module in HARNESS),
+        *(module_of(file) for piece in PIECES if piece.is_one_file for file in vars(piece.files[0]).values()),
+    ]
 )
 """The names that the lab needs in the students' packages. Only a relative import finds a student's module of one."""
 
@@ -63,8 +82,7 @@ def harness_files() -> list[Path]:
     """Return the Python files of the lab's packages, without solutions, skeletons and a student's own modules."""
     folders = [HOME / name / "_harness" if name in STUDENT_PACKAGES else HOME / name for name in PACKAGES]
     files = {file for folder in folders for file in folder.rglob("*.py") if not file.is_relative_to(TESTS)}
-    modules = (*HARNESS, *SERVICE_HARNESS, *(f"{package}.__init__" for package in STUDENT_PACKAGES))
-    return sorted(files.union(HOME / f"{name.replace('.', '/')}.py" for name in modules if "." in name))
+    return sorted(files.union(map(file_of, (*HARNESS, *STUDENT_PACKAGES))))
 
 
 def has_references() -> bool:

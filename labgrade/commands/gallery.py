@@ -52,6 +52,7 @@ from labrun.hunt.search import Found, Hunt
 from labrun.parts import PART_PATTERN
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
+from labrun.solution.solutions import Solutions
 from labrun.trials_table import table
 
 IMPROBABLE = 0.01  # a result that is less probable than this contradicts the docstring
@@ -229,7 +230,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
 
 
 def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
-    target = Target(locate.find(str(bug.path), bug.path.parent), bug.part)
+    target = Target(Solutions.of(locate.find(str(bug.path), bug.path.parent)), bug.part)
     hunts: list[Found | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):

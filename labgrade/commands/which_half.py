@@ -22,8 +22,9 @@ from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Key, Run
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE_FILES
-from labrun.solution.service import needs_service
-from labrun.trials.which_half import TRIALS, Half, compare_halves
+from labrun.labs import DEFAULT_LAB, lab_of_name
+from labrun.labs.record import Piece
+from labrun.trials.which_half import TRIALS, compare_pieces
 
 
 def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
@@ -35,7 +36,7 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     first_failures: dict[str, Key] = {}
     for key, record in sorted(read_results(out, submission, read_settings(out)).records()["trials"].items()):
         has_failed = not record.passed and record.cause != "not_run"
-        if has_failed and test in ("", key.test) and needs_service(key.test, map(Path, grading.tests)):
+        if has_failed and test in ("", key.test) and lab_of_name(key.test, map(Path, grading.tests)) is not DEFAULT_LAB:
             first_failures.setdefault(key.test, key)
     if not first_failures:
         yield f"--which-half: {name} has failed no trial of {test or 'lab 3'} with a service"
@@ -44,13 +45,16 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     for key in first_failures.values():
         try:
             with disk_errors(out):
-                verdict = compare_halves(functools.partial(_first_failure_of, processes, submission, key))
+                verdict = compare_pieces(
+                    lab_of_name(key.test, map(Path, grading.tests)),
+                    functools.partial(_first_failure_of, processes, submission, key),
+                )
         except Refused as e:
             raise GradingError(str(e)) from None
         yield f"{key.test}: {verdict}"
 
 
-def _first_failure_of(processes: Processes, submission: Submission, first: Key, half: Half) -> int | None:
+def _first_failure_of(processes: Processes, submission: Submission, first: Key, half: Piece) -> int | None:
     """Run trials from `first` on with one half of the submission. Return the first seed that fails, or None."""
     keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
     with scratch_folder() as copy, scratch_folder() as results:
@@ -64,19 +68,19 @@ def _first_failure_of(processes: Processes, submission: Submission, first: Key, 
     return next((processes.grading.seed + key.trial for key in keys if key not in passed), None)
 
 
-def _replace_other_half(submission: Submission, copy: Path, kept: Half) -> Submission:
+def _replace_other_half(submission: Submission, copy: Path, kept: Piece) -> Submission:
     """Put the reference for the other half into the copy of a submission. Return the submission that runs it."""
     root = copy / submission.solution.partition("/")[0]
     if not root.is_dir():
         raise Refused(f"{submission.name} is a single file, so it has no service")
-    if kept == "Raft":
+    if kept == DEFAULT_LAB.subject:
         for clerk in list(root.rglob("client.py")):
             if clerk.with_name("server.py").exists():
                 clerk.unlink()  # the grader takes a folder with both files for the service
     folder = Path(tempfile.mkdtemp(prefix="reference_", dir=root))
     folder.chmod(0o755)  # the submission may run as another user
-    for file in REFERENCE_SERVICE_FILES if kept == "Raft" else [REFERENCE_RAFT]:
+    for file in REFERENCE_SERVICE_FILES if kept == DEFAULT_LAB.subject else [REFERENCE_RAFT]:
         Path(shutil.copyfile(file, folder / file.name)).chmod(0o644)
-    if kept == "Raft":
+    if kept == DEFAULT_LAB.subject:
         return submission
     return replace(submission, solution=(folder / REFERENCE_RAFT.name).relative_to(copy).as_posix())

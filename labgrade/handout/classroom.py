@@ -12,8 +12,8 @@ from labgrade.base.policy import Grading, parts_of
 from labgrade.base.selection import files_of_lab
 from labgrade.handout.contents import Handout
 from labrun import TESTS
+from labrun.labs import DEFAULT_LAB, lab_of_name
 from labrun.parts import is_service_test
-from labrun.solution.service import needs_service
 
 WORKFLOW = Path(__file__).parent / "workflow"
 
@@ -25,7 +25,7 @@ def make_classroom(folder: Path, grading: Grading, names: list[str]) -> list[str
     The workflow runs without a sandbox, and the student can change it: use it for feedback, and not for grades.
     """
     own = list(map(Path, grading.tests))
-    of_lab = [name for name in names if not is_service_test(name) or needs_service(name, own)]
+    of_lab = [name for name in names if not is_service_test(name) or lab_of_name(name, own) is not DEFAULT_LAB]
     lines = Handout(max(parts_of(of_lab), default="2D"), own, False, grading, names).make(folder)
     try:
         github = folder / ".github"

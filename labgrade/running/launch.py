@@ -26,8 +26,8 @@ from labgrade.submissions.safe_copy import Refused
 from labgrade.worker.run_folder import Key, Plan, Run, Stage, Task
 from labrun import HOME, PACKAGES
 from labrun.lab_files import SOLUTIONS
+from labrun.labs import DEFAULT_LAB, lab_of_name
 from labrun.record import Mode
-from labrun.solution.service import needs_service
 from labrun.version import lab_version
 
 __all__ = ["Processes", "collect"]
@@ -85,7 +85,7 @@ class Processes:
         folder, _, inside = solution.partition("/")
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
-        lab_3 = any(needs_service(test, map(Path, g.tests)) for test in {key.test for key in todo})
+        lab_3 = any(lab_of_name(test, map(Path, g.tests)) is not DEFAULT_LAB for test in {key.test for key in todo})
         judge = g.isolated(stage)
         virtual = g.virtual(stage)
         seconds = int(g.limit_of(stage) * len(todo)) + 60

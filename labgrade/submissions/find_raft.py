@@ -1,4 +1,4 @@
-"""Choose the Raft of a submission (labrun.solution.raft_in_folder), and tell graders about doubts and refusals."""
+"""Choose the Raft of a submission (labrun.solution.in_folder), and tell graders about doubts and refusals."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
 from labrpc.harness.wording import listed, one_line
 from labrun.lab_files import RAFT_FILE
-from labrun.solution.raft_in_folder import LAB, Folder, Source, TooMuchSource
+from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
 
 __all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
 
@@ -50,7 +50,7 @@ def choose(copy: Copy, rivals: bool = False) -> Choice:
         why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
         raise Refused(f"{copy.label} holds no Python file{why}: hand in raft.py")
     try:
-        found = folder.find_raft()
+        found = folder.find_solution()
     except TooMuchSource:
         most = f"{copy.limits.sources / MEGABYTE:g} MB"
         raise Refused(f"{copy.label} holds more than {most} of Python to look for Make in: hand in raft.py") from None
@@ -68,7 +68,7 @@ def choose(copy: Copy, rivals: bool = False) -> Choice:
         raise Refused(f"{copy.label} holds {several}: hand in one{instead}")
     if problem := folder.source(name).problem:
         raise Refused(f"{one_line(name)} in {copy.label} {problem}")
-    if found.rule != "settings" and (others := folder.other_rafts(name) or sorted({*found.files} - {name})):
+    if found.rule != "settings" and (others := folder.other_solutions(name) or sorted({*found.files} - {name})):
         copy.doubts.append(f"{listed(others)} offers Make, too: {one_line(name)} is graded")
     is_only = found.rule == "search" and len(found.files) == 1
     return _chosen(copy, folder, name, " (the only file that offers Make)" if is_only else "")

@@ -24,7 +24,9 @@ from labrun.command_line.collection import names_in_part
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, get_settings, terminal_width
 from labrun.lab_files import HOME, MANIFEST
+from labrun.labs import lab_of_test
 from labrun.parts import ALL_PARTS, PARTS, part_of
+from labrun.solution.locate import Solution
 from labrun.version import lab_version
 
 SECONDS_BETWEEN_LINES = 0.25  # of progress
@@ -78,18 +80,22 @@ class CheckSession:
 
     def _cache_key(self) -> str:
         s = get_settings(self._config)
-        return f"lab/check/{zlib.crc32(str((s.solution.file, s.service and s.service.file)).encode()):08x}"
+        files = [solution.file for solution in s.solutions.of(s.lab)]
+        return f"lab/check/{zlib.crc32(str(files).encode()):08x}"
 
     def _version(self, items: Sequence[pytest.Item]) -> str:
         """Return a digest of everything on which the results depend: the lab, the solution and the tests."""
-        s = get_settings(self._config)
-        files = {file for solution in (s.solution, s.service) if solution for file in solution.likely_files()}
+        files = {file for solution in self._solutions_of(items) for file in solution.likely_files()}
         files |= {file for folder in {item.path.parent for item in items} for file in folder.glob("test_*.py")}
         digest = hashlib.sha256(f"{lab_version()} {self._policy and self._policy.mode}".encode())
         for file in sorted(files):
             with contextlib.suppress(OSError):  # the first trial reports it
                 digest.update(hashlib.sha256(file.read_bytes()).digest())
         return digest.hexdigest()
+
+    def _solutions_of(self, items: Sequence[pytest.Item]) -> set[Solution]:
+        labs = {lab_of_test(item.path, _name(item), [_marked_part(item)]) for item in items}
+        return {solution for lab in labs for solution in get_settings(self._config).solutions.of(lab)}
 
     def _part_after(self, parts: Sequence[Part]) -> str:
         """Return the part of lab 2 that follows the selected ones, if the student has its tests and needs it."""

@@ -13,9 +13,9 @@ import pytest
 from labrun import HOME, TESTS
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
+from labrun.labs import LABS, lab_of_part, uses_harness_of
 from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS, SERVICE_TEST_FILES, file_of_part
 from labrun.solution import package_names
-from labrun.solution.service import uses_service
 
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
 _LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
@@ -44,15 +44,22 @@ def is_unselected_lab_3(file: Path, config: pytest.Config) -> bool:
     """Whether a file has the tests of lab 3, but neither an option nor a path selects them (see is_lab_3_wanted)."""
     if file.name not in SERVICE_TEST_FILES or not (file.parent / "test_2a.py").exists():
         return False
-    if not uses_service(file):
+    if not uses_harness_of(lab_of_part("3A"), file):
         return False  # a course's own lab 3
     return not (any(file.name in path for path in config.args) or is_lab_3_wanted(config))
 
 
-def imports_own_kvraft(file: Path, config: pytest.Config) -> bool:
-    """Whether a test file imports a package `kvraft` of its own project."""
-    imports_kvraft = re.search(r"^\s*(from|import) kvraft\b", _read(file), re.MULTILINE) and not uses_service(file)
-    return bool(imports_kvraft) and package_names.has_own_kvraft([file.parent, config.rootpath, *sys.path])
+def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
+    """Return the packages of its own project that a test file imports, and that have the names of later labs'."""
+    imported = set(re.findall(r"^\s*(?:from|import) (\w+)", _read(file), re.MULTILINE))
+    names = [
+        lab.package
+        for lab in LABS
+        if lab.sign_of_package and lab.package in imported and not uses_harness_of(lab, file)
+    ]
+    if not names:
+        return []
+    return [name for name in package_names.own_packages([file.parent, config.rootpath, *sys.path]) if name in names]
 
 
 def is_lab_3_wanted(config: pytest.Config) -> bool:

@@ -12,6 +12,7 @@ from typing import Any, Literal, NamedTuple, get_args
 import pytest
 
 from labrun.command_line import pytest_internals
+from labrun.labs import PIECES, own
 
 PaperRules = Literal["off", "warn", "fail"]
 
@@ -93,17 +94,12 @@ def parse_amount(text: str) -> Amount:
     return amount
 
 
-RAFT_HELP = "the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module"
 TRIALS_HELP = "run each lab test N times, each time with another seed"
 FLAG: dict[str, Any] = {"action": "store_true"}
 
 OPTIONS: dict[str, dict[str, Any]] = {
-    "--raft": {"metavar": "WHAT", "help": f"{RAFT_HELP} (default: the ini setting raft, or raft/raft.py)"},
-    "--service": {
-        "metavar": "WHAT",
-        "help": "for lab 3: your key/value service, a folder with server.py and client.py (default: the reference "
-        "service). It runs on the Raft that --raft names, or on the folder's own raft.py",
-    },
+    **{piece.option: {"metavar": "WHAT", "help": piece.help} for piece in PIECES},
+    own.OPTION: {"metavar": "WHAT", "help": own.HELP},
     "--check": {
         "metavar": "SECONDS",
         "nargs": "?",
@@ -194,7 +190,8 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
             group.addoption(name, dest=_dest(name), **attributes)
             pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
-    for ini, about, default in (("raft", f"{RAFT_HELP}, relative to the ini file", ""), ("trials", TRIALS_HELP, "1")):
+    pieces = [(p.setting, f"the default of {p.option}, relative to the ini file", "") for p in PIECES if p.setting]
+    for ini, about, default in (*pieces, ("trials", TRIALS_HELP, "1")):
         if not pytest_internals.has_ini_setting(parser, ini):
             parser.addini(ini, about, default=default)
     is_in_lab = (config.rootpath / "labrun").is_dir()  # the lab's own ini file contains `timeout`

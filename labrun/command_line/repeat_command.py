@@ -11,7 +11,7 @@ from labrun import TESTS
 from labrun.command_line import shell
 from labrun.command_line.options import get_option, words_of
 from labrun.command_line.settings import Settings, get_settings
-from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
+from labrun.lab_files import has_references
 from labrun.trial_id import TrialId
 
 OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule")
@@ -55,7 +55,8 @@ def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
 def note_about_check(config: pytest.Config) -> str | None:
     """A line that mentions --check, for a run of whole parts with a student's own solution."""
     s = get_settings(config)
-    is_reference = s.solution.file == REFERENCE_RAFT and (s.service is None or s.service.file == REFERENCE_SERVICE)
+    solutions = s.solutions.of(s.lab)
+    is_reference = all(map(solutions.is_reference, solutions))
     is_selective = config.args_source is config.ArgsSource.ARGS or config.option.keyword
     if (is_reference and has_references()) or is_selective or config.get_verbosity() < 0:
         return None
@@ -68,6 +69,7 @@ def _relative_path(file: Path, folder: Path) -> str:
     return os.path.relpath(file, folder) if file.drive.lower() == folder.drive.lower() else str(file)
 
 
-def name_solution(config: pytest.Config, raft: str, service: str | None = None) -> None:
-    """Use these values of --raft and --service in repeat commands, because the run uses a grader's copy."""
-    get_settings(config).repeatable = ["--raft", raft, *(["--service", service] if service else [])]
+def name_solution(config: pytest.Config, what: str) -> None:
+    """Use this name for the solution in repeat commands, because the run uses a grader's copy."""
+    s = get_settings(config)
+    s.repeatable = [s.solution.piece.option, what]

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from labrun import HOME, released_names
+from labrun import released_names
+from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab
 from labrun.command_line.options import (
     OPTIONS,
     RACE_SHARE,
@@ -27,38 +28,28 @@ from labrun.command_line.options import (
     parse_amount,
     parse_count,
     parse_fields,
-    words_of,
 )
 from labrun.command_line.seeds import Seeds, read_seeds
-from labrun.lab_files import RAFT_FILE, has_references
+from labrun.lab_files import has_references
+from labrun.labs.record import Lab
 from labrun.record import Mode
 from labrun.scoring import ExtendedRules
 from labrun.solution import locate
 from labrun.solution.locate import Solution
-from labrun.solution.service import find_service
 
 if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
-BESIDE_CHECK = (
-    "--check",
-    "--raft",
-    "--service",
-    "--seed",
-    "--sim",
-    "--paper",
-    "--race",
-    "--isolate",
-)  # it implies four
+BESIDE_CHECK = ("--check", *SOLUTION_OPTIONS, "--seed", "--sim", "--paper", "--race", "--isolate")  # it implies four
 
 
 @dataclass
 class Settings:
     """The settings of a run. `sim_check`, the race detector and `hunt` imply `sim`."""
 
-    solution: Solution
-    service: Solution | None  # the key/value service of lab 3; None if there is none, as in a sandbox
+    lab: Lab  # that the run is about. Its tests may also belong to other labs
+    solutions: ChosenSolutions
     trials: int  # of each test
     seeds: Seeds
     sim: bool  # virtual time
@@ -71,12 +62,17 @@ class Settings:
     columns: bool  # show the journal of a failed trial
     hunt: Amount | None  # run random scenarios instead of the lab's tests
     picture: bool  # draw each trial, and open the first picture that matters
-    which_half: bool  # run a failed test of lab 3 again with each reference solution
+    which_half: bool  # run a failed test again with each reference solution
     taken: list[str]  # options that belong to another plugin or a conftest.py
-    repeatable: list[str]  # --raft and --service with their values, for repeat commands
+    repeatable: list[str]  # the options that choose solutions, with their values, for repeat commands
     check: float | None = None  # the seconds of --check
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
+
+    @property
+    def solution(self) -> Solution:
+        """The solution that the header and a report name."""
+        return self.solutions.of(self.lab).base
 
     @property
     def paper(self) -> bool:
@@ -98,16 +94,18 @@ class Settings:
     @property
     def header(self) -> str:
         """The line about the lab at the beginning of a run."""
+        solution, piece = self.solution, self.solution.piece
         if self.check:
-            return f"lab: --raft {self.solution.what} --check {self.check:g}"
+            return f"lab: {piece.option} {solution.what} --check {self.check:g}"
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
-        file = self.solution.file
-        is_obvious = file.stem in ("raft", "__init__") or file.stem in re.split(r"[./\\]", self.solution.what)
-        chosen = "" if is_obvious else f"; the Raft is {file.name}"
+        file = solution.file
+        has_usual_name = file.name in (piece.usual_files[0], "__init__.py")
+        is_obvious = has_usual_name or file.stem in re.split(r"[./\\]", solution.what)
+        chosen = "" if is_obvious else f"; the {piece.name} is {file.name}"
         taken = f"; used by another plugin or conftest.py: {', '.join(self.taken)}" if self.taken else ""
-        return f"lab: --raft {self.solution.what} --seed {self.seeds.first}{trials}, {self.how}{chosen}{taken}"
+        return f"lab: {piece.option} {solution.what} --seed {self.seeds.first}{trials}, {self.how}{chosen}{taken}"
 
 
 def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:
@@ -161,6 +159,7 @@ def _read(config: pytest.Config) -> Settings:
     share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
     paper, paper_rules = get_option(config, "--paper"), get_option(config, "--paper-rules")
     watch = () if get_option(config, "--watch") is None else parse_fields(get_option(config, "--watch"))
+    lab, solutions = main_lab(config), ChosenSolutions(config)
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
         (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
@@ -197,9 +196,10 @@ def _read(config: pytest.Config) -> Settings:
         _warn(config, "--race-share has no effect without --race")
     if schedule and not sim:
         _warn(config, "--schedule has no effect on real threads: add --sim or --race")
+    solutions.of(lab)  # reports a wrong path before anything runs
     return Settings(
-        solution=_find_solution(config),
-        service=_find_service(config),
+        lab=lab,
+        solutions=solutions,
         trials=trials,
         seeds=seeds,
         sim=sim,
@@ -215,7 +215,7 @@ def _read(config: pytest.Config) -> Settings:
         watch=watch,
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
-        repeatable=[word for name in ("--raft", "--service") for word in words_of(config, name)],
+        repeatable=solutions.words(),
         check=check,
     )
 
@@ -231,27 +231,6 @@ def _refuse_beside_check(config: pytest.Config) -> None:
 def _warn(config: pytest.Config, message: str) -> None:
     if not hasattr(config, "workerinput"):  # with xdist, the controlling process has given the warning
         config.issue_config_time_warning(pytest.PytestConfigWarning(message), stacklevel=2)
-
-
-def _find_solution(config: pytest.Config) -> Solution:
-    what, base = get_option(config, "--raft"), config.invocation_params.dir
-    service = get_option(config, "--service")
-    if what is None and service is not None and (base / service / "raft.py").is_file():
-        what = service  # a folder with the Raft, the service and the clerk
-    if what is None:
-        what, base = config.getini("raft"), config.inipath.parent if config.inipath else config.rootpath
-    if not what:  # the solution of the tree in which the tests run, or the installed one
-        what = RAFT_FILE
-        base = base if (base / what).is_file() else HOME
-    return locate.find(what, base)
-
-
-def _find_service(config: pytest.Config) -> Solution | None:
-    what = get_option(config, "--service")
-    if what is not None:
-        return find_service(what, config.invocation_params.dir)
-    homes = [home for home in (config.rootpath, HOME) if (home / "kvraft" / "server.py").is_file()]
-    return find_service("kvraft", homes[0]) if homes else None
 
 
 # --- folders and the terminal --------------------------------------------------------------------------------------

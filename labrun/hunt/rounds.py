@@ -6,10 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
 
-from labrun.hunt.execute import Outcome
+from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.steps import Scenario
-from labrun.labs.lab2.hunt.generate import from_pattern, vary
-from labrun.labs.lab2.hunt.patterns import Pattern
 
 FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
 
@@ -28,10 +26,10 @@ class Rounds:
     A pattern is varied only after it has reached its situation.
     """
 
-    def __init__(self, rng: Random, part: str, patterns: Sequence[Pattern], *, plain_rounds: int) -> None:
+    def __init__(self, rng: Random, plan: Plan, patterns: Sequence[Pattern], *, plain_rounds: int) -> None:
         self.tries = {pattern.situation: Tries() for pattern in patterns}
         self._rng = rng
-        self._part = part
+        self._plan = plan
         self._patterns = patterns
         self._plain_rounds = plain_rounds
         self._round = 0
@@ -48,10 +46,10 @@ class Rounds:
             self._round += 1
             self._due = self._rng.sample(self._patterns, len(self._patterns))
         pattern = self._due.pop()
-        scenario = from_pattern(self._rng, pattern, self._part)
+        scenario = self._plan.from_pattern(self._rng, pattern)
         is_varied = self._round % (self._plain_rounds + 1) == 0 and self.tries[pattern.situation].is_reached
         self._unchanged = None if is_varied else pattern
-        return vary(self._rng, scenario) if is_varied else scenario
+        return self._plan.vary(self._rng, scenario) if is_varied else scenario
 
     def note(self, outcome: Outcome) -> None:
         """Note the outcome of the last scenario that was drawn."""

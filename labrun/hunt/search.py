@@ -11,18 +11,16 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
 
 from labrun.command_line.options import Amount
-from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Outcome, Plan
 from labrun.hunt.rounds import Rounds, Tries
+from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import Scenario
-from labrun.labs.lab2.hunt.boundaries import boundaries_of
-from labrun.labs.lab2.hunt.generate import from_pattern, generate, smaller, vary
-from labrun.labs.lab2.hunt.patterns import HARM_OF, patterns_of
-from labrun.labs.lab2.hunt.situations import Situation
 from labrun.trials.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
@@ -65,15 +63,15 @@ class Hunt:
     search_time: float = 0.0  # seconds of real time without shrinking
     began: float = field(default_factory=time.monotonic)
     cpu_began: float = field(default_factory=time.process_time)
-    _seen: Counter[Situation] = field(default_factory=Counter, init=False)  # in how many scenarios
-    _examples: dict[Situation, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
+    _seen: Counter[Hashable] = field(default_factory=Counter, init=False)  # in how many scenarios
+    _examples: dict[Hashable, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
     _patterns: Rounds = field(init=False)
     _boundaries: Rounds = field(init=False)
 
     def __post_init__(self) -> None:
-        part, name = self.target.part, f"{self.seed}:{self.target.test}"
-        self._patterns = Rounds(Random(f"{name}:patterns"), part, patterns_of(part), plain_rounds=1)
-        self._boundaries = Rounds(Random(f"{name}:boundaries"), part, boundaries_of(part), plain_rounds=3)
+        plan, name = self.target.plan, f"{self.seed}:{self.target.test}"
+        self._patterns = Rounds(Random(f"{name}:patterns"), plan, plan.patterns, plain_rounds=1)
+        self._boundaries = Rounds(Random(f"{name}:boundaries"), plan, plan.boundaries, plain_rounds=3)
 
     @property
     def coverage(self) -> dict[str, Tries]:
@@ -158,22 +156,22 @@ class Hunt:
     def _draw(self, rng: Random) -> Scenario:
         """Return random steps, or a variant of a scenario with a rare situation."""
         if rng.uniform(PATTERN_SHARE, 1) >= PATTERN_SHARE + VARIANT_SHARE or not self._seen:
-            return generate(rng, self.target.part)
+            return self.target.plan.generate(rng)
         (situation,) = rng.choices(list(self._seen), [1 / count**2 for count in self._seen.values()])
-        return vary(rng, self._examples[situation])
+        return self.target.plan.vary(rng, self._examples[situation])
 
     def _run(self, scenario: Scenario, seed: int) -> Outcome:
         with paused_garbage_collector():
             return execute(self.target, scenario, seed)
 
     def _show_harm(self, found: Found) -> None:
-        """Replace a broken rule by a worse one that follows from it, such as a forgotten term by two votes."""
+        """Replace a broken rule by a worse one that follows from it."""
         assert found.first.kind is not None
-        pattern = HARM_OF.get(found.first.kind[1])
-        if pattern is None or self.target.part not in pattern.parts:
+        pattern = self.target.plan.harm_of.get(found.first.kind[1])
+        if pattern is None:
             return
         for seed in range(HARM_TRIES):
-            outcome = self._run(from_pattern(Random(seed), pattern, self.target.part), seed)
+            outcome = self._run(self.target.plan.from_pattern(Random(seed), pattern), seed)
             if outcome.kind and outcome.kind[0] == "paper" and outcome.kind != found.first.kind:
                 found.origin, found.first, found.outcome = found.first.message, outcome, outcome
                 return
@@ -184,7 +182,8 @@ class Hunt:
         for seeds in SEEDS_TRIED:
             start: int | None = 0
             while start is not None:
-                start = self._shrink_once(found, _candidates(found.outcome, seeds, start), tried, deadline)
+                candidates = _candidates(found.outcome, self.target.plan, seeds, start)
+                start = self._shrink_once(found, candidates, tried, deadline)
 
     def _shrink_once(
         self,
@@ -210,7 +209,7 @@ class Hunt:
         return None
 
 
-def _candidates(outcome: Outcome, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
+def _candidates(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
     """Yield smaller scenarios, each with its place in their order and with a seed.
 
     The scenario without waits comes first. The others begin at `start`, because the earlier ones have just failed to
@@ -218,7 +217,7 @@ def _candidates(outcome: Outcome, seeds: int, start: int) -> Iterator[tuple[int,
     """
     if any(step.awaits_a_state for step in outcome.scenario.steps):
         yield start, replace(outcome.scenario, steps=outcome.timed_steps), outcome.seed
-    scenarios = list(enumerate(smaller(outcome.scenario)))
+    scenarios = list(enumerate(smaller(outcome.scenario, plan)))
     for place, scenario in scenarios[start:] + scenarios[:start]:
         for seed in range(outcome.seed, outcome.seed + seeds):
             yield place, scenario, seed

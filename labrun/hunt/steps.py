@@ -1,4 +1,4 @@
-"""Scenarios and their steps, as data. labrun.labs.lab2.hunt.scenario runs them.
+"""Scenarios and their steps, as data. A lab's plan (labrun.hunt.plan) generates and runs them.
 
 A step is generated without knowing the state of the cluster: "disconnect the second connected server". Servers are
 counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
@@ -22,13 +22,13 @@ EVERY_ROLE = 127
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # the name of a method of ScenarioRun, or of a function in labrun.labs.lab2.hunt.waits
+    kind: str  # what the step does; the lab defines the kinds, apart from "wait"
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms
     roles: int = 0  # the servers for the step, in place of `target`; the senders of messages
     receivers: int = 0  # the roles that receive these messages
-    method: str = ""  # of these messages, by its name in the paper; "" for all
+    method: str = ""  # of these messages, by its name in the protocol; "" for all
     beats: float = 0  # intervals between the solution's heartbeats
     timeouts: float = 0  # the solution's longest election timeouts
     at: int = 0  # an index in the log

@@ -25,15 +25,15 @@ from labrun.command_line.collection import is_lab_3_wanted
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
-from labrun.hunt.execute import Outcome, Target
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.labs.lab2.hunt.habits import Habits
-from labrun.labs.lab2.hunt.scenario import as_test
-from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS
+from labrun.labs import lab_of_part
+from labrun.parts import ALL_PARTS, PARTS
 from labrun.record import Record, cause_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
@@ -105,12 +105,12 @@ class HuntRunner(ItemRunner):
         node = item.stash[TRIAL]
         super().__init__(item, node, get_settings(item.config))
         s = self.settings
-        service = s.service if node.part in SERVICE_PARTS else None
-        self._target = Target(s.solution, node.part, s.schedule, s.race_share, service, s.extended_rules)
+        solutions = s.solutions.of(lab_of_part(node.part))
+        self._target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules)
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self._error: Exception | None = None  # of `execution`
         self._progress_time = 0.0  # when progress was last shown
-        self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=Habits())
+        self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
 
     def run(self) -> None:
         self.print_line(f"Hunt ({self.node.part}): {ALL_PARTS[self.node.part]} ...")
@@ -141,10 +141,7 @@ class HuntRunner(ItemRunner):
         coverage, habits = self.hunt.coverage, self._target.habits
         reached = sum(tries.is_reached for tries in coverage.values())
         untried = sum(not tries.count for tries in coverage.values())
-        self.print_line(
-            f"  pauses scaled to heartbeats every {1000 * habits.beat:.0f} ms "
-            f"and election timeouts of up to about {habits.timeout:.1f} s"
-        )
+        self.print_line(f"  {habits.summary}")
         rest = f"; hunt longer to try {untried} more" if untried else ""
         self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
         for situation, tries in coverage.items():
@@ -153,7 +150,11 @@ class HuntRunner(ItemRunner):
 
     def _repeat_with_journal(self, outcome: Outcome) -> None:
         self.execution = self._target.trial(
-            outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True
+            outcome.scenario,
+            outcome.seed,
+            self._target.habits,
+            wait_for_calls=outcome.waited_for_calls,
+            keep_journal=True,
         )
         self.execution.window = Window()
         try:
@@ -167,10 +168,9 @@ class HuntRunner(ItemRunner):
         error: BaseException | None = self._error
         if error is not None and cause_of(error) == "died" and error.__cause__ is not None:
             error = error.__cause__
-        owners = [solution for solution in (self._target.solution, self._target.service) if solution]
         frames = reversed(list(traceback.walk_tb(error.__traceback__))) if error is not None else ()
         places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
-        return [shown(str(place)) for place in places if any(s.owns(place.file) for s in owners)][:MAX_STACK]
+        return [shown(str(place)) for place in places if self._target.solutions.owns(place.file)][:MAX_STACK]
 
     def explain(self, error: BaseException | None = None) -> Explanation:
         return super().explain(error if self._error is None else self._error)
@@ -192,14 +192,15 @@ class HuntRunner(ItemRunner):
             marker += f", race={self.settings.race_share}"
         if self.settings.schedule != "random":
             marker += f', schedule="{self.settings.schedule}"'
-        return as_test(outcome.scenario, outcome.lines, marker)
+        return self._target.plan.as_test(outcome.scenario, outcome.lines, marker)
 
     @property
     def _cache_keys(self) -> list[str]:
         """The keys in pytest's cache: for a hunt with these options, and the one that earlier releases used for all."""
-        raft, service = self._target.solution, self._target.service
-        options = str(raft.file), service and str(service.file), self._target.schedule, self._target.race_share
-        return [f"lab/hunt/{self.node.part}-{zlib.crc32(str(key).encode()):08x}" for key in (options, raft.file)]
+        target = self._target
+        base, *above = (solution.file for solution in target.solutions)
+        options = str(base), " ".join(map(str, above)) or None, target.schedule, target.race_share
+        return [f"lab/hunt/{self.node.part}-{zlib.crc32(str(key).encode()):08x}" for key in (options, base)]
 
     def _repeat_last(self) -> Found | None:
         cache = getattr(self.item.config, "cache", None)

@@ -17,12 +17,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from labrpc.harness.wording import cut, shown
-from labrun import HOME
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
@@ -32,24 +31,21 @@ from labrun.items import interrupted_trials
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
-from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE
+from labrun.labs import lab_of_test
+from labrun.labs.record import Piece
 from labrun.record import COSTLY, LAB_WARNING, Kind, Record, cause_of, message_of
 from labrun.report import MOST_JOURNALS
-from labrun.solution.locate import find
-from labrun.solution.service import find_service, needs_service
+from labrun.solution.solutions import Solutions
 from labrun.trial_id import TrialId
 from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import Explanation, explain, has_facts
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
-from labrun.trials.which_half import TRIALS, Half, compare_halves
+from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_trial import no_output
 from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
-
-if TYPE_CHECKING:
-    pass
 
 __tracebackhide__ = True
 
@@ -192,16 +188,14 @@ class LabTestRunner(ItemRunner):
             run_settings = hunt_test_settings(run_settings, hunt_marker)
         super().__init__(item, trial_of(item), run_settings)
         pytest_internals.hide_frames(item, is_library)
-        self.execution = self._make_execution(run_settings, self.print_line)
+        solutions = run_settings.solutions.of(lab_of_test(item.path, item.originalname, [self.node.part]))
+        self.execution = self._make_execution(solutions, run_settings, self.print_line)
 
-    def _make_execution(self, s: Settings, out: Callable[[str], None]) -> TrialRun:
-        what = s.solution, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
-        service = None
-        if needs_service(self.node.function, [self.item.path]):
-            service = s.service or find_service("kvraft", self.item.config.rootpath)
+    def _make_execution(self, solutions: Solutions, s: Settings, out: Callable[[str], None]) -> TrialRun:
+        what = solutions, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
         how: dict[str, Any] = {
             "case": self.node.case,
-            "service": service,
+            "part": self.node.part,
             # Real threads always keep their journal, and checking the rules would delay some of them.
             "paper": s.paper_rules != "off" if s.sim or s.isolate else s.paper_rules in ("warn", "fail"),
             "paper_only_warns": not s.paper,
@@ -318,21 +312,18 @@ class LabTestRunner(ItemRunner):
             if not self.settings.isolate:  # a submission in its own processes may behave differently the second time
                 self._cancel_timeout()
             self.execution.record_changes(self._lab_test(), error)
-        if self.settings.which_half and self.execution.service and self.execution.trial and number == 1:
+        if self.settings.which_half and len(self.execution.lab.pieces) > 1 and self.execution.trial and number == 1:
             self._cancel_timeout()
-            self.which_half = compare_halves(self._first_failure_of)
+            self.which_half = compare_pieces(self.execution.lab, self._first_failure_of)
 
-    def _first_failure_of(self, half: Half) -> int | None:
-        """Run the test with one half of the user's solution. Return the first seed that fails, or None."""
+    def _first_failure_of(self, piece: Piece) -> int | None:
+        """Run the test with one piece of the user's. Return the first seed that fails, or None."""
         s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
         s.paper_rules = "fail" if s.paper else "off"
         s.watch, s.picture = (), False
-        if half == "Raft":
-            s.service = find_service(str(REFERENCE_SERVICE), HOME)
-        else:
-            s.solution = find(str(REFERENCE_RAFT), HOME)
+        solutions = self.execution.solutions.with_references(but=piece)
         for first in range(s.seeds.first, s.seeds.first + TRIALS):
-            execution = self._make_execution(replace(s, seeds=Seeds(first)), lambda line: None)
+            execution = self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
             try:
                 with no_output():
                     execution.run(self._lab_test())

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from labrun import HARNESS, HOME, LAB
+from labrun import HOME, LAB
 from labrun.isolated.server.local_classes import all_classes, describe_missing_class, find_class
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution
@@ -41,8 +41,8 @@ def warn_of_grading(item: pytest.Item, run: TrialRun) -> None:
 
 
 def _shared_variables(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
-    for solution in (run.solution, run.service):
-        if solution is not None and solution not in checked:
+    for solution in run.solutions:
+        if solution not in checked:
             checked.add(solution)
             for line in shared(solution, only_used=True):
                 yield f"all servers share this variable here, but in grading each has its own: {line}"
@@ -54,7 +54,7 @@ def _refused_classes(run: TrialRun, checked: set[str]) -> Iterator[str]:
     for sent, cls in _classes_outside_modules(run.journal):
         if cls.__qualname__ not in checked:
             checked.add(cls.__qualname__)
-            if _receiver_lacks(cls, run.solution, sent.to, run.trial.figures.servers):
+            if _receiver_lacks(cls, run, sent.to, run.trial.figures.servers):
                 message = describe_missing_class(sent.request.method, cls.__module__, cls.__qualname__, sent.to)
                 yield f"graders will refuse this solution: {message}"
                 return  # the remedy is the same for all classes
@@ -72,9 +72,10 @@ def _is_in_module(cls: type) -> bool:
     return getattr(vars(cls).get("__init__"), "__globals__", {}).get(cls.__name__) is cls
 
 
-def _receiver_lacks(cls: type, solution: Solution, me: int, servers: int) -> bool:
+def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
     """Start server `me` alone in a simulated world, and search the class there as its own process would."""
-    world = World("receiver", fresh=[*LAB, solution.root, *solution.folders], keep=HARNESS, stateless=STATELESS)
+    solution = run.solutions.base
+    world = World("receiver", fresh=[*LAB, solution.root, *solution.folders], keep=run.harness, stateless=STATELESS)
     of_others = set(all_classes())
 
     def start_and_search() -> bool:

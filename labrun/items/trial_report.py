@@ -14,13 +14,13 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.wording import shown
+from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.failure_text import FACTS, LIKELY_CAUSES, REPEAT_WITH
 from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.items.wrapping import wrap
-from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE, has_references
+from labrun.lab_files import has_references
 from labrun.record import Cause, Record, facts_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
@@ -60,7 +60,7 @@ class TrialReport:
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
         self._recording = run.recording  # None if the changes of fields were not recorded
         self._races = run.findings.races
-        self._service = run.service
+        self._solutions = run.solutions
         self._rules = run.rules
         self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
@@ -148,7 +148,7 @@ class TrialReport:
         """The fields that describe the trial in its journal (schema: labwatch.journal)."""
         record, trial = self._record, self._trial
         origin = self._journal.origin if self._journal else 0.0
-        solution = self._settings.solution
+        solution = self._solutions.base
         try:
             digest = digest_of(solution.place)
         except OSError:  # a file can no longer be read
@@ -188,7 +188,7 @@ class TrialReport:
         """The sections of a failure's report, in the order in which pytest prints them. Some may be empty."""
         record = self._record
         picture = (report_folder(self._config) or Path()) / record.picture if record.picture else ""
-        shared_state = shared(self._settings.solution, only_used=not self._settings.isolate)
+        shared_state = shared(self._solutions.base, only_used=not self._settings.isolate)
         run_scenario = shell.join(["pytest", "test_scenario.py", *self._settings.repeatable])
         return [
             (FACTS, "\n".join(record.facts)),
@@ -227,12 +227,13 @@ class TrialReport:
         return [line for line in (*rules.lines(), *rules.unchecked) if not any(broken in line for broken in explained)]
 
     def _which_half_advice(self) -> str:
-        """Mention --which-half for a failure in lab 3, if both halves are the user's own."""
-        s, service = self._settings, self._service
-        is_own = service is not None and service.file != REFERENCE_SERVICE and s.solution.file != REFERENCE_RAFT
+        """Mention --which-half if the solution has several pieces, and all are the user's own."""
+        s, solutions = self._settings, self._solutions
+        is_own = len(solutions.pieces) > 1 and not any(map(solutions.is_reference, solutions))
         if not is_own or s.which_half or s.hunt or s.isolate or not has_references():
             return ""
-        return "add --which-half to learn whether the Raft or the service makes the difference"
+        pieces = joined((f"the {piece.name}" for piece in solutions.lab.pieces), "or")
+        return f"add --which-half to learn whether {pieces} makes the difference"
 
     def _describe_races(self) -> str:
         reports = [str(race) for race in self._races[:MAX_RACES]]

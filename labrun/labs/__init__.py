@@ -57,6 +57,12 @@ def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
     return lab
 
 
+def lab_of_name(test: str, files: Iterable[Path]) -> Lab:
+    """Return the lab of a test function that is one of the lab's own, or is defined in one of `files`."""
+    file = next((file for file in files if f"def {test}(".encode() in file.read_bytes()), None)
+    return lab_of_test(file, test) if file else lab_of_part(part_in_name(test))
+
+
 def uses_harness_of(lab: Lab, file: Path) -> bool:
     """Whether a file of tests certainly uses the harness of a lab."""
     return bool(lab.sign_of_tests) and re.search(lab.sign_of_tests.encode(), file.read_bytes()) is not None

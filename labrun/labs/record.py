@@ -7,9 +7,15 @@ Records contain only data, and refer to code with `Lazy`: pytest reads them in e
 from __future__ import annotations
 
 import pkgutil
+import posixpath
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Generic, TypeVar, cast
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from labrun.hunt.plan import Plan
 
 T = TypeVar("T")
 
@@ -79,6 +85,15 @@ class Piece:
     def main_file(self) -> str:
         return self.files[0].reference
 
+    @property
+    def is_one_file(self) -> bool:
+        return len(self.files) == 1
+
+    @property
+    def default(self) -> str:
+        """The value of its option that means the reference solution, relative to Lab.home."""
+        return self.main_file if self.is_one_file else posixpath.dirname(self.main_file)
+
 
 @dataclass(frozen=True, kw_only=True)
 class Lab:
@@ -96,6 +111,8 @@ class Lab:
     harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
     sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
+
+    hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
 
     @property
     def subject(self) -> Piece:

@@ -1,11 +1,10 @@
 """Let a solution import its own modules in the ways that the handout's tree suggests.
 
-In the handout a solution is `raft/raft.py`, and a module beside it is `raft.messages`. The same files may arrive as a
-folder of any name, or without one, and the package `raft` is the lab's. So, while a solution is loaded:
+In a handout a solution lies in its lab's package P, and a module beside it is `P.messages`. The same files may arrive
+as a folder of any name, or without one, and the package P is the lab's. So, while a solution is loaded:
 
-- `from raft.messages import Role` finds `messages.py` beside the solution. It is the same module as `.messages`, so
-  both give the same classes. The lab's own modules keep their names (`lab_files.LAB_MODULES`). The same holds for
-  `kvraft.common` if a service is in a folder called `kvraft`.
+- `from P.messages import Role` finds `messages.py` beside the solution. It is the same module as `.messages`, so both
+  give the same classes. The lab's own modules keep their names (`lab_files.LAB_MODULES`).
 - A module's name may be stored composed (é) or decomposed (e and an accent, as macOS does), whatever the import says.
 """
 
@@ -36,13 +35,13 @@ from types import ModuleType
 from labrun.lab_files import LAB_MODULES
 
 
-class _RaftAliases(MetaPathFinder, Loader):
-    """Finds `raft.x` as the module `x` of the solution, if the solution has one."""
+class _Aliases(MetaPathFinder, Loader):
+    """Finds `package.x` as the module `x` of the solution, if the solution has one."""
 
     def __init__(self, solution: str, package: str) -> None:
         self._package = package
         self._solution = solution
-        self._specs: dict[str, ModuleSpec | None] = {}  # of the solution's modules, by their names in `raft`
+        self._specs: dict[str, ModuleSpec | None] = {}  # of the solution's modules, by their names in the package
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
@@ -66,9 +65,9 @@ class _RaftAliases(MetaPathFinder, Loader):
 
 
 @contextlib.contextmanager
-def raft_aliases(solution: str, package: str = "raft") -> Iterator[None]:
-    """Let `import raft.x` find the module `x` of the solution, which is loaded under the name `solution`."""
-    finder = _RaftAliases(solution, package)
+def aliases(solution: str, package: str) -> Iterator[None]:
+    """Let `import package.x` find the module `x` of the solution, which is loaded under the name `solution`."""
+    finder = _Aliases(solution, package)
     sys.meta_path.insert(0, finder)
     try:
         yield

@@ -1,8 +1,9 @@
 """Load a solution that `labrun.solution.locate` has found.
 
 `loaded` executes the solution, and afterwards removes it and its own modules from `sys.modules`, so that every test
-begins with fresh globals. A file or folder is loaded under the name "solution", so it may have any name, even `raft`.
-`labrun.solution.imports` says how it imports its own modules. Python writes no bytecode next to a solution.
+begins with fresh globals. A file or folder is loaded under a name such as "solution", so it may have any name, even
+that of the lab's package. `labrun.solution.imports` says how it imports its own modules. Python writes no bytecode next
+to a solution.
 """
 
 from __future__ import annotations
@@ -14,15 +15,14 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import nullcontext
 from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
 from labrun.solution import package_names
-from labrun.solution.imports import any_normalization, raft_aliases
-from labrun.solution.locate import FILE_NAMES, SERVICE, Solution, SolutionError, imported_by
+from labrun.solution.imports import aliases, any_normalization
+from labrun.solution.locate import Solution, SolutionError, imported_by
 
 __tracebackhide__ = True
 
@@ -34,8 +34,7 @@ def importable(solution: Solution) -> Iterator[None]:
     sys.path += map(str, solution.folders)
     sys.dont_write_bytecode = True
     try:
-        hides_kvraft = package_names.is_lab_kvraft_hidden() or _imports_own_kvraft(solution)
-        with any_normalization(solution.root), package_names.lab_kvraft_hidden() if hides_kvraft else nullcontext():
+        with any_normalization(solution.root), package_names.hidden(_own_packages(solution)):
             yield
     finally:
         sys.path[:] = path
@@ -43,11 +42,13 @@ def importable(solution: Solution) -> Iterator[None]:
 
 
 @functools.cache
-def _imports_own_kvraft(solution: Solution) -> bool:
-    """Whether a Raft imports a module `kvraft` of its own, which the lab's package would hide."""
-    if solution.name == SERVICE or not package_names.has_own_kvraft(solution.folders):
-        return False
-    return any(name.partition(".")[0] == "kvraft" for file in solution.likely_files() for name in imported_by(file))
+def _own_packages(solution: Solution) -> list[str]:
+    """The modules of its own that a solution imports, and that packages of later labs would hide."""
+    own = [name for name in package_names.own_packages(solution.folders) if name != solution.piece.package]
+    if not own:
+        return []
+    imported = {name.partition(".")[0] for file in solution.likely_files() for name in imported_by(file)}
+    return [name for name in own if name in imported]
 
 
 @contextlib.contextmanager
@@ -55,8 +56,11 @@ def loaded(solution: Solution) -> Iterator[ModuleType]:
     """Execute the solution, and remove it from `sys.modules` at the end. Raises SolutionError if it does not load."""
     before = dict(sys.modules)
     try:
-        own_kvraft = raft_aliases(solution.name, "kvraft") if solution.replaces_kvraft else nullcontext()
-        with importable(solution), raft_aliases(solution.name), own_kvraft:
+        with importable(solution), contextlib.ExitStack() as context:
+            for package in solution.piece.aliases:
+                context.enter_context(aliases(solution.name, package))
+            if solution.replaces_package:
+                context.enter_context(aliases(solution.name, solution.piece.package))
             module = _execute(solution)
             check_offers(module, solution)
             yield module
@@ -82,16 +86,16 @@ def _forget(name: str, module: ModuleType, before: ModuleType | None) -> None:
 
 
 def _execute(solution: Solution) -> ModuleType:
-    folders = [str(solution.file.parent)] if solution.package or solution.name in FILE_NAMES else None
+    folders = [str(solution.file.parent)] if solution.package or solution.is_from_path else None
     spec = spec_from_file_location(solution.name, solution.file, submodule_search_locations=folders)
     assert spec is not None
     assert spec.loader is not None
     module = sys.modules[solution.name] = module_from_spec(spec)
     if folders:
-        sys.modules[f"{solution.name}.{solution.file.stem}"] = module  # for `from .raft import x` in its modules
+        sys.modules[f"{solution.name}.{solution.file.stem}"] = module  # for `from .main import x` in its modules
     try:
         spec.loader.exec_module(module)
-        find_clerk(module, solution, import_module)
+        add_entry_points(module, solution, import_module)
     except KeyboardInterrupt:
         raise
     except BaseException as e:  # SystemExit too: a solution that exits when it is imported must not end the run
@@ -123,32 +127,29 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
 
 def _find_nul_bytes(solution: Solution) -> str:
     """Describe the first file with NUL bytes that the solution imports; Python's error does not name it."""
-    from labrun.solution.raft_in_folder import encoding_problem  # a process for one server does without
+    from labrun.solution.in_folder import encoding_problem  # a process for one server does without
 
-    clerk = [solution.file.with_name("client.py")] if solution.name == SERVICE else []
-    for file in filter(Path.is_file, (solution.file, *solution.likely_files(), *clerk)):
+    for file in filter(Path.is_file, (solution.file, *solution.likely_files())):
         if problem := encoding_problem(file.read_bytes()):
             return f"{file.name} {problem}"
     return ""
 
 
-def find_clerk(module: ModuleType, solution: Solution, import_module: Callable[[str], ModuleType]) -> None:
-    """Add MakeClerk to the module of a service if only `client.py` beside it defines MakeClerk."""
-    if solution.name == SERVICE and not hasattr(module, "MakeClerk") and solution.file.with_name("client.py").is_file():
-        client = import_module(f"{SERVICE}.client")
-        if hasattr(client, "MakeClerk"):
-            module.MakeClerk = client.MakeClerk  # type: ignore[attr-defined]
+def add_entry_points(module: ModuleType, solution: Solution, import_module: Callable[[str], ModuleType]) -> None:
+    """Add to a solution's main module the entry points that only a module beside it defines."""
+    for entry in solution.piece.entry_points:
+        if entry.module and not hasattr(module, entry.name) and solution.file.with_name(f"{entry.module}.py").is_file():
+            beside = import_module(f"{solution.name}.{entry.module}")
+            if hasattr(beside, entry.name):
+                setattr(module, entry.name, getattr(beside, entry.name))
 
 
 def check_offers(module: ModuleType, solution: Solution) -> None:
     """Raise SolutionError if the module lacks a function that the harness calls."""
-    if solution.name == SERVICE:
-        missing = [name for name in ("StartKVServer", "MakeClerk") if not callable(getattr(module, name, None))]
-        if missing:
-            raise SolutionError(f"the service {solution.what} offers no {' and no '.join(missing)}")
-    elif not callable(getattr(module, "Make", None)):
+    missing = [entry for entry in solution.piece.entry_points if not callable(getattr(module, entry.name, None))]
+    if missing:
         names = sorted(name for name, value in vars(module).items() if callable(value) and name[:1] != "_")
         raise SolutionError(
-            f"the solution {solution.what} offers no Make(peers, me, persister, applyCh); what {module.__file__} "
-            f"defines: {', '.join(names) or 'nothing'}"
+            f"the {solution.piece.module} {solution.what} offers no {' and no '.join(map(str, missing))}; what "
+            f"{module.__file__} defines: {', '.join(names) or 'nothing'}"
         )

@@ -1,10 +1,12 @@
-"""Find the solution that `--raft WHAT` names.
+"""Find the solution that an option such as `--raft WHAT` names.
 
-WHAT is one of these:
+For a piece of one file, WHAT is one of these:
 
 - a Python file;
-- a folder, in which the grader's rules find the Raft (labrun.solution.raft_in_folder);
+- a folder, in which the grader's rules find the file (labrun.solution.in_folder);
 - a dotted module name, found where `import` would find it.
+
+For a piece of several files, WHAT is a folder that has them under their usual names, or a file with all entry points.
 
 `find` looks at files only, and raises SolutionError.
 """
@@ -19,14 +21,12 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun.lab_files import HOME, PACKAGES, REFERENCE_RAFT, REFERENCE_SERVICE, TESTS
+from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.record import Piece
 
 __tracebackhide__ = True
 
-NAME, SERVICE = "solution", "service"  # the names of modules that are loaded from a file
-FILE_NAMES = (NAME, SERVICE)
-SHIPPED = REFERENCE_RAFT
-OTHERS_FOLDERS = [TESTS, HOME / "labgrade", REFERENCE_SERVICE.parent]  # with tests and with other solutions
 MAX_NAMES = 1000  # of imported modules that `likely_files` looks for: a submission may import any number
 
 
@@ -46,6 +46,12 @@ class Solution:
     package: bool  # `file` is the __init__.py of a package
     home: Path  # the folder in which its absolute imports are found
     root: Path  # the folder of its own modules
+    piece: Piece
+
+    @property
+    def is_from_path(self) -> bool:
+        """Whether it is loaded from a file or a folder, and not imported by a dotted name."""
+        return self.name == self.piece.module
 
     @property
     def place(self) -> Path:
@@ -53,27 +59,35 @@ class Solution:
         return self.root if self.package else self.file
 
     @property
-    def replaces_kvraft(self) -> bool:
-        """Whether this is a service from another copy of the lab, for which `kvraft.common` is its own module."""
-        return self.name == SERVICE and self.root.name == "kvraft" and self.root != HOME / "kvraft"
+    def replaces_package(self) -> bool:
+        """Whether it has several files and comes from another copy of its lab's package, so that these import it."""
+        package = self.piece.package
+        return not self.piece.is_one_file and self.root.name == package and self.root != HOME / package
 
     @property
     def folders(self) -> list[Path]:
         """The folders in which its absolute imports are found.
 
-        The second one is the folder above, from which students run pytest, if the solution needs it: a folder `raft`
-        has the rest of the tree beside it, and `myraft/raft.py` may import `myraft.messages`.
+        The second one is the folder above, from which students run pytest, if the solution needs it: a folder with the
+        name of the lab's package has the rest of the tree beside it, and `mine/main.py` may import `mine.messages`.
         """
         tree = self.home.parent
-        if self.name != NAME:
+        if not (self.is_from_path and self.piece.is_one_file):
             return [self.home]
-        return [self.home, tree] if self.home.name == "raft" or _imports_from(self.file, tree) else [self.home]
+        needs_tree = self.home.name in self.piece.aliases or _imports_from(self.file, tree)
+        return [self.home, tree] if needs_tree else [self.home]
+
+    def entry_files(self) -> list[Path]:
+        """Its main file, and the files beside it that may define entry points."""
+        beside = [self.file.with_name(f"{entry.module}.py") for entry in self.piece.entry_points if entry.module]
+        has_usual_name = self.file.name == Path(self.piece.main_file).name
+        return [self.file, *(file for file in beside if has_usual_name and file.is_file())]
 
     def likely_files(self) -> list[Path]:
         """The files that are probably executed when the solution is loaded."""
         if self.package:
             return sorted(self.root.rglob("*.py"))
-        found, seen = [self.file], {"raft"}  # the lab's package is no module of the solution
+        found, seen = self.entry_files(), set(self.piece.aliases)  # the lab's package is no module of the solution
         for file in found:  # the list grows meanwhile
             names = sorted(imported_by(file) - seen)[: MAX_NAMES - len(seen)]
             seen.update(names)
@@ -83,9 +97,12 @@ class Solution:
 
     def _files_of(self, name: str) -> list[Path]:
         """The files of a module or package that the solution imports."""
-        if name == "raft.raft":
-            return [SHIPPED]
-        places = [self.file.parent.joinpath(*name.lstrip(".").removeprefix("raft.").split("."))]
+        if name in BASES:
+            return [BASES[name]]
+        steps = name.lstrip(".").split(".")
+        if len(steps) > 1 and steps[0] in self.piece.aliases:
+            del steps[0]
+        places = [self.file.parent.joinpath(*steps)]
         if not name.startswith("."):
             places += [folder.joinpath(*name.split(".")) for folder in self.folders]
         files: list[Path] = []
@@ -100,8 +117,8 @@ class Solution:
         return [file for file in files if file.is_file()]
 
     def owns(self, path: str) -> bool:
-        """Whether a file belongs to the solution, or is the shipped Raft, on which a solution may be based."""
-        return Path(path) == SHIPPED or self.contains(Path(path))
+        """Whether a file belongs to the solution, or is a reference solution on which it may be based."""
+        return Path(path) in BASES.values() or self.contains(Path(path))
 
     def contains(self, file: Path) -> bool:
         """Whether a file lies in the solution's folders, and is neither the harness's nor a library's."""
@@ -110,8 +127,16 @@ class Solution:
         return (
             lies_in(str(file), [str(folder) for folder in (self.root, *self.folders)])
             and not is_harness(str(file))
-            and not any(file.is_relative_to(f) and not self.root.is_relative_to(f) for f in OTHERS_FOLDERS)
+            and not any(
+                file.is_relative_to(f) and not self.root.is_relative_to(f) for f in _foreign_folders(self.piece)
+            )
         )
+
+
+@functools.cache
+def _foreign_folders(piece: Piece) -> list[Path]:
+    """The project's folders with tests and with solutions of other pieces."""
+    return [TESTS, HOME / "labgrade", *(HOME / name for name in STUDENT_PACKAGES if name not in piece.aliases)]
 
 
 @functools.cache
@@ -127,7 +152,7 @@ _IMPORTED_NAME = re.compile(r"(\w[\w.]*)(?:[ \t]+as[ \t]+\w+)?")
 
 
 def imported_by(file: Path) -> set[str]:
-    """The modules that a file may import, such as "raft.messages" or ".messages", without those of Python."""
+    """The modules that a file may import, such as "mine.messages" or ".messages", without those of Python."""
     try:
         source = file.read_text("utf-8", "replace")
     except OSError:
@@ -143,57 +168,71 @@ def imported_by(file: Path) -> set[str]:
     }
 
 
-def find(what: str, base: Path) -> Solution:
+def find(what: str, base: Path, piece: Piece = DEFAULT_LAB.subject) -> Solution:
     """Find the solution `what`: a path relative to `base`, or a dotted module. Raises SolutionError."""
     path = Path(os.path.abspath(base / Path(what).expanduser()))
-    if path.is_file():
-        if path.suffix != ".py":
-            raise SolutionError(f"--raft {what}: {path} is not a Python file")
-        return Solution(what, NAME, path, False, path.parent, path.parent)
-    if path.is_dir():
-        file = path / _find_in_folder(what, path)
-        if file.name == "__init__.py":
-            return Solution(what, NAME, file, True, file.parents[1], file.parent)
-        return Solution(what, NAME, file, False, file.parent, file.parent)
-    if path.suffix != ".py" and all(part.isidentifier() for part in what.split(".")):
-        return _find_module(what, base)
-    similar = difflib.get_close_matches(path.name, [file.name for file in path.parent.glob("*")], n=1)
-    advice = f"; did you mean {path.with_name(similar[0])}?" if similar else ""
-    raise SolutionError(f"--raft {what}: there is no file or folder {path}{advice}")
-
-
-def _find_in_folder(what: str, path: Path) -> str:
-    """The file of the Raft, relative to the folder `path`."""
-    from labrun.solution.raft_in_folder import (  # a process for one server does without
-        USUAL_FILES,
-        Folder,
-        TooMuchSource,
-    )
-
-    folder = Folder.on_disk(path)
     try:
-        found = folder.find_raft()
+        if not piece.is_one_file:
+            file = _find_usual_file(path, piece)
+        elif path.is_dir():
+            file = path / _find_in_folder(path, piece)
+        elif not path.is_file() and path.suffix != ".py" and all(part.isidentifier() for part in what.split(".")):
+            return _find_module(what, base, piece)
+        else:
+            file = _check_file(path)
+    except SolutionError as e:
+        raise SolutionError(f"{piece.option} {what}: {e}") from None
+    if file.name == "__init__.py" and file != path:
+        return Solution(what, piece.module, file, True, file.parents[1], file.parent, piece)
+    return Solution(what, piece.module, file, False, file.parent, file.parent, piece)
+
+
+def _check_file(path: Path) -> Path:
+    if not path.is_file():
+        similar = difflib.get_close_matches(path.name, [file.name for file in path.parent.glob("*")], n=1)
+        advice = f"; did you mean {path.with_name(similar[0])}?" if similar else ""
+        raise SolutionError(f"there is no file or folder {path}{advice}")
+    if path.suffix != ".py":
+        raise SolutionError(f"{path} is not a Python file")
+    return path
+
+
+def _find_usual_file(path: Path, piece: Piece) -> Path:
+    for file in (path, *(path / name for name in piece.usual_files)):
+        if file.suffix == ".py" and file.is_file():
+            return file
+    raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.usual_files[0]}")
+
+
+def _find_in_folder(path: Path, piece: Piece) -> str:
+    """The main file of a piece, relative to the folder `path`."""
+    from labrun.solution.in_folder import Folder, TooMuchSource  # a process for one server does without
+
+    folder, entry = Folder.on_disk(path, piece), piece.entry_points[0].name
+    try:
+        found = folder.find_solution()
     except (TooMuchSource, OSError) as e:
-        problem = str(e) or f"the folder {path} holds too much Python to look for Make in"
-        raise SolutionError(f"--raft {what}: {problem}; name the file of your Raft") from None
+        problem = str(e) or f"the folder {path} holds too much Python to look for {entry} in"
+        raise SolutionError(f"{problem}; name the file of your {piece.name}") from None
     if found.best:
         return found.best
     if found.files:
-        raise SolutionError(f"--raft {what}: several files offer Make; name one of {', '.join(found.files[:10])}")
-    for name in (*USUAL_FILES, "__init__.py"):
+        raise SolutionError(f"several files offer {entry}; name one of {', '.join(found.files[:10])}")
+    for name in (*piece.usual_files, "__init__.py"):
         if name in folder.python:
-            return name  # loading it tells what it defines instead of Make
-    raise SolutionError(f"--raft {what}: the folder {path} holds no Python file that offers Make")
+            return name  # loading it tells what it defines instead
+    raise SolutionError(f"the folder {path} holds no Python file that offers {entry}")
 
 
-def _find_module(what: str, base: Path) -> Solution:
+def _find_module(what: str, base: Path, piece: Piece) -> Solution:
     """Find a dotted module without importing its packages."""
     for folder in (str(base), *sys.path):
         home = Path(os.path.abspath(folder))
         path = home.joinpath(*what.split("."))
         if (path / "__init__.py").is_file():
-            return Solution(what, what, path / "__init__.py", True, home, path)
+            return Solution(what, what, path / "__init__.py", True, home, path, piece)
         file = path.with_suffix(".py")
         if file.is_file():
-            return Solution(what, what, file, False, home, home / what.partition(".")[0] if "." in what else file)
-    raise SolutionError(f"--raft {what}: there is no module {what}, and no file or folder of that name in {base}")
+            root = home / what.partition(".")[0] if "." in what else file
+            return Solution(what, what, file, False, home, root, piece)
+    raise SolutionError(f"there is no module {what}, and no file or folder of that name in {base}")

@@ -1,12 +1,12 @@
-"""Let `import raft` find the lab's package, or leave the name `raft` to another project.
+"""Let imports find the lab's packages, or leave their names to another project.
 
-pytest loads the plugin in every project of its environment. Another project may have a `raft` of its own, a student a
-`raft.py` with tests beside it, and an older copy of the lab all packages of the lab. So the plugin calls `release`
-before pytest imports the project, and `claim` when lab tests are to run. Without pytest, the names are claimed from the
-beginning, because a `raft.py` in the current folder is a solution.
+pytest loads the plugin in every project of its environment. Another project may have a package of the same name, a
+student a solution of this name with tests beside it, and an older copy of the lab all packages of the lab. So the
+plugin calls `release` before pytest imports the project, and `claim` when lab tests are to run. Without pytest, the
+names are claimed from the beginning, because a file of such a name in the current folder is a solution.
 
-The name `kvraft` was free in earlier releases, so courses and students have modules of that name. They keep it
-(`has_own_kvraft`, `lab_kvraft_hidden`).
+The package of a later lab had a free name in earlier releases, so courses and students have modules of that name. They
+keep it (`own_packages`, `hidden`).
 """
 
 from __future__ import annotations
@@ -22,6 +22,8 @@ from pathlib import Path
 from types import ModuleType
 
 from labrun.lab_files import HOME, PACKAGES
+from labrun.labs import LABS
+from labrun.labs.record import Lab
 from labrun.solution.imports import LOADERS
 
 
@@ -65,39 +67,47 @@ def _is_of_lab(module: ModuleType, package: str) -> bool:
     return file is not None and os.path.abspath(file).startswith(os.path.join(HOME, package, ""))
 
 
-def has_own_kvraft(folders: Iterable[str | Path]) -> bool:
-    """Whether a folder has a module or package `kvraft` that is neither a copy of the lab's nor a service for it."""
-    for folder in map(Path, folders):
-        files = [*folder.glob("kvraft.py"), *folder.glob("kvraft/*.py")]
-        api = folder / "kvraft" / "api.py"
-        sign_of_lab = rb"def use_raft\(" if api in files else rb"kvraft\.api\b|from kvraft import api\b"
-        if files and not any(re.search(sign_of_lab, file.read_bytes()) for file in files):
-            return True
-    return False
+def own_packages(folders: Iterable[str | Path]) -> list[str]:
+    """Return the names of later labs' packages that one of the folders uses for a module or package of its own."""
+    paths = list(map(Path, folders))
+    return [lab.package for lab in LABS if lab.sign_of_package and any(_has_namesake(path, lab) for path in paths)]
 
 
-def is_lab_kvraft_hidden() -> bool:
-    return "kvraft" not in _FINDER.packages
+def _has_namesake(folder: Path, lab: Lab) -> bool:
+    """Whether a folder has a module with the name of a lab's package that is neither a copy nor a solution for it."""
+    name = lab.package
+    files = [*folder.glob(f"{name}.py"), *folder.glob(f"{name}/*.py")]
+    is_whole = folder / name / "api.py" in files
+    sign = re.escape(lab.sign_of_package) if is_whole else rf"{name}\.api\b|from {name} import api\b"
+    return bool(files) and not any(re.search(sign.encode(), file.read_bytes()) for file in files)
 
 
 @contextlib.contextmanager
-def lab_kvraft_hidden() -> Iterator[None]:
-    """Let `import kvraft` search `sys.path` as if the lab had no such package, also in a simulated world."""
-    packages, finder = _FINDER.packages, sys.path_importer_cache.get(str(HOME))
-    _FINDER.packages -= {"kvraft"}
-    sys.path_importer_cache[str(HOME)] = _WithoutKvraft(str(HOME), *LOADERS)
-    names = [name for name in sys.modules if name.partition(".")[0] == "kvraft"]
-    of_lab = {name: sys.modules.pop(name) for name in names if _is_of_lab(sys.modules[name], "kvraft")}
+def hidden(packages: Iterable[str]) -> Iterator[None]:
+    """Let imports search `sys.path` as if the lab lacked these packages, also in a simulated world."""
+    claimed, finder = _FINDER.packages, sys.path_importer_cache.get(str(HOME))
+    names = frozenset(PACKAGES).difference(claimed).union(packages)
+    if not names:
+        yield
+        return
+    _FINDER.packages -= names
+    sys.path_importer_cache[str(HOME)] = _FinderWithout(names)
+    imported = [(name, package) for name in sys.modules if (package := name.partition(".")[0]) in names]
+    of_lab = {name: sys.modules.pop(name) for name, package in imported if _is_of_lab(sys.modules[name], package)}
     try:
         yield
     finally:
-        _FINDER.packages = packages
+        _FINDER.packages = claimed
         sys.path_importer_cache[str(HOME)] = finder or FileFinder(str(HOME), *LOADERS)
         sys.modules.update(of_lab)
 
 
-class _WithoutKvraft(FileFinder):
-    """Finds the modules in a folder, except `kvraft`."""
+class _FinderWithout(FileFinder):
+    """Finds the modules in HOME, except some."""
+
+    def __init__(self, names: frozenset[str]) -> None:
+        super().__init__(str(HOME), *LOADERS)
+        self._names = names
 
     def find_spec(self, name: str, target: ModuleType | None = None) -> ModuleSpec | None:
-        return None if name == "kvraft" else super().find_spec(name, target)
+        return None if name in self._names else super().find_spec(name, target)

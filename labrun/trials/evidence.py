@@ -13,7 +13,6 @@ from labrpc.harness.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of
-from labrun.solution.service import files_of_service
 from labrun.watchers.locked_calls import line_of
 from labwatch import Broken, Journal
 from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
@@ -120,7 +119,7 @@ def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     """`trial` is a Trial of kvraft.config."""
     from labrun.labs.lab2.model.trial_index import ServiceEvidence
 
-    source = Source(files_of_service(service)[:MAX_FILES])
+    source = Source(service.likely_files()[:MAX_FILES])
     evidence = ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
     evidence.unexpected_key = trial.unexpected_key
     if trial.judgement and trial.judgement.verdict == "illegal":

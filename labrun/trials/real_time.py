@@ -38,6 +38,7 @@ class RealTrial(TrialRun):
     _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
 
     def __post_init__(self) -> None:
+        super().__post_init__()
         self._watchdog = Watchdog(self.file)
         self._sampler: BusyLoopSampler | None = None
         self._calls = LockedCalls()
@@ -67,7 +68,7 @@ class RealTrial(TrialRun):
                     self.findings.standstills = ()  # the solution itself has kept the machine busy
 
     def _is_solution_file(self, path: str) -> bool:
-        return Path(path) != self.file and any(s.owns(path) for s in (self.solution, self.service) if s)
+        return Path(path) != self.file and self.solutions.owns(path)
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
         return self.make_config(*args, **kwargs)

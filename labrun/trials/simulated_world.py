@@ -5,17 +5,18 @@ The whole trial may run in one world, or each server in a world of its own (labr
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 from labrpc.harness.threads import Stacks
-from labrun import HARNESS
+from labrun.lab_files import harness_of
+from labrun.labs import DEFAULT_LAB
 from labrun.moved_modules import MOVED_MODULES
-from labrun.solution.load import check_offers, find_clerk, load_error
-from labrun.solution.locate import FILE_NAMES, Solution
+from labrun.solution.load import add_entry_points, check_offers, load_error
+from labrun.solution.locate import Solution
 from labsim import SimulationError, World
 from labsim.race.attributes import attribute
 from labsim.scheduler.core import Schedule, WakeUpLatency
@@ -23,7 +24,7 @@ from labsim.scheduler.thread_dump import ThreadState
 
 __tracebackhide__ = True
 
-STATELESS = tuple(name for name in HARNESS if not name.startswith("labgob"))
+STATELESS = tuple(name for name in harness_of(DEFAULT_LAB) if not name.startswith("labgob"))
 """The modules that all worlds of a process share. Each world has its own labgob, which knows the solution's classes."""
 
 MOVED = {old: new for old, new in MOVED_MODULES.items() if isinstance(new, str)}
@@ -54,12 +55,11 @@ ENCODE_NS, DECODE_NS = 40, 12  # for each byte, measured on long logs
 class Watched:
     """Tell whether --race instruments a file."""
 
-    solution: Solution
+    solutions: Iterable[Solution]
     test: Path
-    service: Solution | None = None
 
     def __call__(self, path: str) -> bool:
-        return Path(path) != self.test and any(s.owns(path) for s in (self.solution, self.service) if s)
+        return Path(path) != self.test and any(solution.owns(path) for solution in self.solutions)
 
 
 def server_of(obj: object) -> str:
@@ -95,17 +95,17 @@ def observe_encoding(world: World) -> None:
 
 def load_solution(world: World, solution: Solution) -> ModuleType:
     """Execute the solution in a world, inside `labrun.solution.load.importable`. Raises SolutionError."""
-    raft = world.import_module("raft")
-    raft.__path__ = [*raft.__path__, str(solution.file.parent)]  # for `from raft.messages import ...`
-    if solution.replaces_kvraft:
-        kvraft = world.import_module("kvraft")
-        for name in ("kvraft.api", "kvraft._harness"):  # before the service's own copies can hide them
-            world.import_module(name)
-        kvraft.__path__ = [str(solution.root), *kvraft.__path__]
+    for package in map(world.import_module, solution.piece.aliases):
+        package.__path__ = [*package.__path__, str(solution.file.parent)]  # see labrun.solution.imports
+    if solution.replaces_package:
+        package = world.import_module(solution.piece.package)
+        for name in ("api", "_harness"):  # before the solution's own copies can hide them
+            world.import_module(f"{package.__name__}.{name}")
+        package.__path__ = [str(solution.root), *package.__path__]
     try:
-        from_file = solution.name in FILE_NAMES
-        module = world.load(solution.name, solution.file) if from_file else world.import_module(solution.name)
-        find_clerk(module, solution, world.import_module)
+        name = solution.name
+        module = world.load(name, solution.file) if solution.is_from_path else world.import_module(name)
+        add_entry_points(module, solution, world.import_module)
     except (KeyboardInterrupt, SimulationError):
         raise
     except BaseException as e:

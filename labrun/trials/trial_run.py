@@ -1,6 +1,6 @@
 """The interface of all ways to run a trial: real threads, virtual time and isolated servers.
 
-trial = RealTrial(solution, file, "TestReElection2A", seed, print)
+trial = RealTrial(solutions, file, "TestReElection", seed, print)
 trial.run(test)                      # raises if the trial fails
 trial.findings, trial.journal        # for the report
 """
@@ -14,9 +14,12 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-from labrun import HARNESS, SERVICE_HARNESS
+from labrun.lab_files import harness_of
+from labrun.labs import part_in_name
+from labrun.labs.record import Lab
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
+from labrun.solution.solutions import Solutions
 from labrun.watchers.busy_loops import BusyLoop
 from labrun.watchers.rule_check import RuleCheck
 from labsim.race.report import Race
@@ -62,7 +65,7 @@ class Findings:
 class TrialRun(ABC):
     """One run of the test function `test` in `file`, and what the report needs to know about it afterwards."""
 
-    solution: Solution
+    solutions: Solutions
     file: Path
     test: str
     seed: int
@@ -73,7 +76,7 @@ class TrialRun(ABC):
     paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
     extended_rules: ExtendedRules = "count"
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
-    service: Solution | None = None  # the key/value service, for a test of lab 3
+    part: str = ""  # by default the part with which the test's name ends
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
@@ -83,6 +86,21 @@ class TrialRun(ABC):
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     findings: Findings = field(default_factory=Findings, init=False)
 
+    def __post_init__(self) -> None:
+        self.part = self.part or part_in_name(self.test)
+
+    @property
+    def lab(self) -> Lab:
+        return self.solutions.lab
+
+    @property
+    def solution(self) -> Solution:
+        return self.solutions.base
+
+    @property
+    def service(self) -> Solution | None:
+        return self.solutions.pieces[1] if len(self.solutions.pieces) > 1 else None
+
     @property
     def streams(self) -> str:
         """The prefix of the names of the trial's random streams, as in `random.Random(f"{streams}:network")`."""
@@ -91,7 +109,7 @@ class TrialRun(ABC):
     @property
     def harness(self) -> tuple[str, ...]:
         """The names of the modules that a solution must not change."""
-        return HARNESS + SERVICE_HARNESS if self.service else HARNESS
+        return harness_of(self.lab)
 
     def run(self, test: LabTest | None = None) -> None:
         """Run the test. Raises what the test raises, and then RaceFound or PaperBroken."""

@@ -25,7 +25,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.threads import ThreadFacts
 from labrun import HOME, LAB
-from labrun.lab_files import REFERENCE_SERVICE_FILES
 from labrun.record import cause_of
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts
@@ -120,8 +119,9 @@ class VirtualTrial(WorldTrial):
             self._recorder = None
 
     def _is_recorded(self, path: str) -> bool:
-        """Whether a file belongs to the solution, or to the reference service, on which a service may be based."""
-        return Watched(self.solution, self.file, self.service)(path) or Path(path) in REFERENCE_SERVICE_FILES
+        """Whether a file belongs to a solution, or to a reference solution, on which a solution may be based."""
+        references = (self.lab.home / file.reference for piece in self.lab.pieces for file in piece.files)
+        return Watched(self.solutions, self.file)(path) or Path(path) in references
 
     def record_changes(self, test: LabTest, failure: Exception | None) -> None:
         if self.recording is not None:
@@ -149,10 +149,9 @@ class VirtualTrial(WorldTrial):
 
     def simulate(self, test: LabTest, *, trace: bool) -> None:
         """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""
-        solutions = [self.solution, *([self.service] if self.service else [])]
         world = World(
             self.streams,
-            fresh=[*LAB, self.file.parent, *(folder for s in solutions for folder in (s.root, *s.folders))],
+            fresh=[*LAB, self.file.parent, *self.solutions.folders],
             keep=self.harness,
             stateless=STATELESS,
             moved=MOVED,
@@ -161,7 +160,7 @@ class VirtualTrial(WorldTrial):
             schedule=self.schedule,
             switch=SWITCH[self.schedule],
             wakeups=WAKEUPS,
-            watch=Watched(self.solution, self.file, self.service) if self.race_share is not None else None,
+            watch=Watched(self.solutions, self.file) if self.race_share is not None else None,
             share=self.race_share or 0.0,
             describe=server_of,
             report=lambda threads: self._examine_threads(threads, world.now()),
@@ -192,7 +191,7 @@ class VirtualTrial(WorldTrial):
             return config
 
         try:
-            with replaced(sys, "path", [str(HOME), *sys.path]), context, importable(self.solution), world:
+            with replaced(sys, "path", [str(HOME), *sys.path]), context, importable(self.solutions.base), world:
                 observe_encoding(world)
                 # A cache of the process, such as that of `typing`, may keep a world. It must not keep the world's logs.
                 context.callback(world.import_module("labgob.packing").block_cache.clear)
@@ -217,8 +216,7 @@ class VirtualTrial(WorldTrial):
         """Keep the first loop of the solution in which a thread passes many scheduling points and never waits."""
         if self.findings.busy_loop is None:
             places = ((f.f_code.co_filename, f.f_lineno) for f in frames_of_program(frame))
-            owners = [solution for solution in (self.solution, self.service) if solution]
-            self.findings.busy_loop = loop_around(place for place in places if any(s.owns(place[0]) for s in owners))
+            self.findings.busy_loop = loop_around(place for place in places if self.solutions.owns(place[0]))
 
     def _examine_threads(self, threads: Sequence[ThreadState], now: float) -> str:
         """Keep and list the facts about the threads of a world that fails. The harness cannot run there any more."""

@@ -1,37 +1,43 @@
-"""Tell which half of a lab 3 solution makes a test fail, the Raft or the service (`--which-half`).
+"""Tell which piece of a solution makes a test fail, if its lab has several (`--which-half`).
 
-The test runs again in virtual time: once with the reference service on the user's Raft, and once with the user's
-service on the reference Raft. Other code makes another schedule, so each pair runs with several seeds.
+The test runs again in virtual time, once for each of the user's pieces, with the reference solutions for the others.
+Other code makes another schedule, so each combination runs with several seeds.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Literal
 
-TRIALS = 5  # of each pair, unless an earlier one fails
+from labrpc.harness.wording import joined
+from labrun.labs.record import Lab, Piece
+
+TRIALS = 5  # of each combination, unless an earlier one fails
 
 
-Half = Literal["Raft", "service"]
+def compare_pieces(lab: Lab, first_failure: Callable[[Piece], int | None]) -> str:
+    """Say which piece makes the difference, in one line.
 
-
-def compare_halves(first_failure: Callable[[Half], int | None]) -> str:
-    """Say which half makes the difference, in one line.
-
-    `first_failure(half)` runs up to TRIALS trials with this half of the user's solution and the reference for the other
-    half. It returns the seed of the first trial that fails, or None.
+    `first_failure` runs up to TRIALS trials with the user's solution of one piece, and returns the seed of the first
+    one that fails, or None.
     """
-    raft, service = first_failure("Raft"), first_failure("service")
-    if raft is None and service is None:
+    seeds = {piece: first_failure(piece) for piece in lab.pieces}
+    failing = [f"the {piece.name}" for piece, seed in seeds.items() if seed is not None]
+    if not failing:
         verdict = "no half fails by itself, so the failure is rare or needs both"
-    elif raft is None or service is None:
-        verdict = f"the {'service' if raft is None else 'Raft'} makes the difference"
+    elif len(failing) == 1:
+        verdict = f"{failing[0]} makes the difference"
     else:
-        verdict = "both halves fail"
-    return (
-        f"{verdict}: your Raft under the reference service {_result(raft)}, "
-        f"and your service on the reference Raft {_result(service)}"
-    )
+        verdict = "both halves fail" if len(seeds) == 2 else f"{joined(failing)} fail"
+    results = [f"{_describe_combination(lab, piece)} {_result(seed)}" for piece, seed in seeds.items()]
+    return f"{verdict}: {', '.join(results[:-1])}, and {results[-1]}"
+
+
+def _describe_combination(lab: Lab, piece: Piece) -> str:
+    """Such as "your Raft under the reference service"."""
+    place = lab.pieces.index(piece)
+    sides = {"on": lab.pieces[:place], "under": lab.pieces[place + 1 :]}
+    others = [f"{word} the reference {joined(other.name for other in side)}" for word, side in sides.items() if side]
+    return f"your {piece.name} {joined(others)}"
 
 
 def _result(failed_seed: int | None) -> str:

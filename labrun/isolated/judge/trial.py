@@ -119,7 +119,7 @@ class IsolatedTrial(WorldTrial):
         """Prepare for starting server processes. In virtual time, they share a processor core with the judge."""
         self._begin = Begin(
             os.fsencode(os.getcwd()),
-            wire.Load.of(self.solution, self.service),
+            wire.Load.of(*self.solutions),
             now=0,
             schedule=self.schedule,
             race_share=self.race_share,

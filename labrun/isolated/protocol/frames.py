@@ -37,6 +37,7 @@ import msgspec
 
 import labgob
 from labrpc.harness.wording import MAX_TEXT, shown
+from labrun.labs.record import Piece
 from labrun.solution.locate import Solution
 
 __tracebackhide__ = True
@@ -97,6 +98,7 @@ class Load(Frame, frozen=True):
 
     paths: dict[str, bytes]
     rest: dict[str, str | bool]
+    piece: Piece
     service: Load | None
     id: Id = 0
     me: int = 0
@@ -104,16 +106,16 @@ class Load(Frame, frozen=True):
 
     @classmethod
     def of(cls, solution: Solution, service: Solution | None = None) -> Load:
-        fields = vars(solution).items()
+        fields = [(name, value) for name, value in vars(solution).items() if name != "piece"]
         # Relative, because a sandbox gives each process a copy of the current folder.
         paths = {name: os.fsencode(os.path.relpath(value)) for name, value in fields if isinstance(value, Path)}
         rest = {name: shown(value) if isinstance(value, str) else value for name, value in fields if name not in paths}
-        return cls(paths, rest, cls.of(service) if service else None)
+        return cls(paths, rest, solution.piece, cls.of(service) if service else None)
 
     def solution(self) -> Solution:
         paths = {name: Path(os.path.abspath(os.fsdecode(path))) for name, path in self.paths.items()}
         fields: Any = paths | self.rest
-        return Solution(**fields)
+        return Solution(**fields, piece=self.piece)
 
 
 class Make(Frame, frozen=True):

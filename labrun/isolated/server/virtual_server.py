@@ -218,10 +218,10 @@ def _answer_of_closed_network(question: Any) -> wire.Done:
 
 def _files(begin: Begin, solution: Solution) -> dict[str, Any]:
     """The world's arguments that name files. They differ if a sandbox gives each process a copy of the submission."""
-    service = begin.load.service.solution() if begin.load.service else None
+    solutions = [solution, begin.load.service.solution()] if begin.load.service else [solution]
     return {
-        "fresh": [*LAB, *(folder for s in (solution, service) if s for folder in (s.root, *s.folders))],
-        "watch": Watched(solution, Path(os.fsdecode(begin.test)), service) if begin.race_share is not None else None,
+        "fresh": [*LAB, *(folder for s in solutions for folder in (s.root, *s.folders))],
+        "watch": Watched(solutions, Path(os.fsdecode(begin.test))) if begin.race_share is not None else None,
     }
 
 

@@ -1,7 +1,7 @@
 """Lab 2, Raft: its record, and in the folders beside this file all tools that know the protocol."""
 
 from labrun.home import HOME, TESTS
-from labrun.labs.record import EntryPoint, File, Lab, Part, Piece
+from labrun.labs.record import EntryPoint, File, Lab, Lazy, Part, Piece
 
 RAFT = Piece(
     name="Raft",
@@ -40,5 +40,6 @@ LAB = Lab(
     package="raft",
     harness="raft.config",
     harness_modules=("raft.api", "raft.config", "raft.persister"),
+    hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

@@ -2,7 +2,7 @@
 
 from labrun.home import HOME, TESTS
 from labrun.labs import lab2
-from labrun.labs.record import EntryPoint, File, Lab, Part, Piece
+from labrun.labs.record import EntryPoint, File, Lab, Lazy, Part, Piece
 
 SERVICE = Piece(
     name="service",
@@ -33,6 +33,7 @@ LAB = Lab(
     package="kvraft",
     harness="kvraft.config",
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
+    hunts=Lazy("labrun.labs.lab3.hunt:PLANS"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

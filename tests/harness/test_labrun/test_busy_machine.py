@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -19,6 +18,7 @@ from labrun.watchers import standstills
 from labrun.watchers.busy_loops import BusyLoop
 from labwatch import Journal
 from raft.config import LabFailure
+from support.solutions import solutions
 
 NO_LEADER = LabFailure("expected one leader, got none")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
@@ -27,8 +27,7 @@ HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 def failed_trial(*periods: tuple[float, float], rpcs: int = 200, gap: float = 0.1, commands: int = 0) -> TrialRun:
     """A trial that failed after 20 s, in which server 0 sent an RPC each `gap` s, and accepted some commands."""
     now = 0.0
-    solution: Any = None
-    run = RealTrial(solution, Path("test_x.py"), "TestX2A", 1, print)
+    run = RealTrial(solutions(), Path("test_x.py"), "TestX2A", 1, print)
     run.findings.standstills = periods
     run.journal = journal = Journal(lambda: now)
     journal.began_trial(2)

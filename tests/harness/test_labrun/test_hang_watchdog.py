@@ -14,11 +14,11 @@ from types import FrameType
 
 import pytest
 
-from labrun.solution import locate
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest
 from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
+from support.solutions import solutions
 
 SOLUTION = """
 import threading, time
@@ -159,7 +159,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     tests_file.write_text(LAB_TESTS)
 
     def run(test_name: str) -> None:
-        trial = RealTrial(locate.find(str(raft), tmp_path), tests_file, "TestHang2A", 1, lambda line: None)
+        trial = RealTrial(solutions(tmp_path / raft), tests_file, "TestHang2A", 1, lambda line: None)
         test: Callable[[Callable[..., Config]], object] = runpy.run_path(str(tests_file))[test_name]
         trial.run(LabTest(test))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun import HARNESS, SERVICE_HARNESS
+from labrun.lab_files import HARNESS, file_of
 from labrun.solution import locate
 
 DO_NOTHING = """
@@ -74,5 +74,5 @@ def test_changed_harness_is_restored_for_next_trial(lab: Lab, change: str, how: 
 def test_harness_does_not_belong_to_the_solution_beside_it() -> None:
     """Students write raft/raft.py, and --race must not look for races in the harness."""
     beside = locate.find("raft", REPOSITORY)
-    files = [REPOSITORY / f"{name.replace('.', '/')}.py" for name in (*HARNESS, *SERVICE_HARNESS)]
+    files = list(map(file_of, HARNESS))
     assert [file for file in files if beside.owns(str(file))] == []

@@ -31,6 +31,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.solution import load, locate
 from labrun.solution.shared_state import shared
+from labrun.solution.solutions import Solutions
 from labrun.trials import busy_machine
 from raft.config import LabFailure, LeakWarning, Trial
 
@@ -110,7 +111,9 @@ class Servers:
     @contextlib.contextmanager
     def cluster(self, n: int, body: str = "", top: str = "", launcher: Launcher | None = None) -> Iterator[Any]:
         """Yield a Config with isolated servers. It has its own clock: sleep and start threads with these methods."""
-        trial = run.RealTimeIsolatedTrial(self.find(body, top), self.folder / "test_x.py", "TestX", 1, print)
+        trial = run.RealTimeIsolatedTrial(
+            Solutions.of(self.find(body, top)), self.folder / "test_x.py", "TestX", 1, print
+        )
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(run, "_launcher", lambda virtual: launcher or self.launcher)
             try:
@@ -915,7 +918,7 @@ def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypat
 
     def fail(min_standstill: float) -> None:
         monkeypatch.setattr(real_clock, "MIN_STANDSTILL", min_standstill)
-        run.RealTimeIsolatedTrial(servers.find(), file, "TestX", 1, print).run()
+        run.RealTimeIsolatedTrial(Solutions.of(servers.find()), file, "TestX", 1, print).run()
 
     with pytest.raises(run.TooBusy, match="too busy to judge; the test ended with: no answer"):
         fail(-math.inf)
@@ -936,7 +939,7 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
     file.write_text(
         "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.fail(str(cfg.GetState(0)))\n"
     )
-    trial = run.RealTimeIsolatedTrial(servers.find(body, top), file, "TestX", 1, print)
+    trial = run.RealTimeIsolatedTrial(Solutions.of(servers.find(body, top)), file, "TestX", 1, print)
     monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.standstills.append((0.0, math.inf)))
     with pytest.raises(AssertionError, match=r"^\(0, False\)"):
         trial.run()

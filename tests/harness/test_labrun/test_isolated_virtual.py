@@ -24,6 +24,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
+from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from raft.config import LabFailure
@@ -96,7 +97,7 @@ def run(tmp_path: Path) -> Run:
         (tmp_path / "test_x.py").write_text(f"def TestX(make_config):\n    with make_config(3) as cfg:\n{body}")
         lines: list[str] = []
         found = locate.find("raft.py", tmp_path)
-        trial = kind(found, tmp_path / "test_x.py", "TestX", 1, lines.append, **how)
+        trial = kind(Solutions.of(found), tmp_path / "test_x.py", "TestX", 1, lines.append, **how)
         trial.lines = lines  # type: ignore[attr-defined]
         trial.execute(LabTest())
         return trial
@@ -347,7 +348,7 @@ def test_files_of_a_dotted_module_are_found(tmp_path: Path) -> None:
     [
         ("from .types import Entry", ["types.py"]),  # Python's module has the same name
         ("from types import FunctionType", []),
-        ("from raft import \\\n    notes, raft as base", ["notes.py", str(locate.SHIPPED)]),
+        ("from raft import \\\n    notes, raft as base", ["notes.py", str(SHIPPED)]),
         ("from raft import api as raft", []),
         ("import labrpc  # see notes", []),
     ],

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
+from labrun.solution.in_folder import Folder
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
-from labrun.solution.raft_in_folder import Folder
 
 MAKE = "def Make(*args): return 1\n"
 
@@ -109,4 +109,4 @@ def test_file_with_nul_bytes_is_named(tmp_path: Path, raft: bytes, helper: bytes
 def test_make_of_the_services_api_is_no_raft(tmp_path: Path, raft: str) -> None:
     sources = {raft: "raft/skeleton.py", "kvraft/api.py": "kvraft/api.py"}
     write(tmp_path, {name: (REPOSITORY / source).read_text() for name, source in sources.items()})
-    assert Folder.on_disk(tmp_path).find_raft().files == [raft]
+    assert Folder.on_disk(tmp_path).find_solution().files == [raft]

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from labrun import HARNESS, LAB
+from labrun import LAB
+from labrun.lab_files import harness_of
+from labrun.labs import DEFAULT_LAB
 from labrun.trials.simulated_world import STATELESS
 from labsim import World
 from labsim.modules import shared_modules
@@ -80,7 +82,7 @@ def test_harness_is_shared_and_keeps_nothing_of_its_first_world(monkeypatch: pyt
     monkeypatch.setattr(shared_modules, "_known", {})
     configs, schedulers = [], []
     for seed in "ab":
-        with World(seed, fresh=LAB, keep=HARNESS, stateless=STATELESS) as world:
+        with World(seed, fresh=LAB, keep=harness_of(DEFAULT_LAB), stateless=STATELESS) as world:
             configs.append(world.import_module("raft.config"))
             schedulers.append(weakref.ref(world.scheduler))
     del world

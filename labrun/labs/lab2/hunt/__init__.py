@@ -1,1 +1,15 @@
-"""The scenarios of hunts in lab 2."""
+"""The scenarios of hunts for a Raft (labrun.hunt).
+
+    parts         the plan for each part: its kinds of steps, limits and patterns
+    plan          random scenarios, and variants of an interesting one
+    patterns      sequences of steps for situations that random steps rarely bring about
+    boundaries    patterns for each position next to a snapshot's index
+    phrases       short forms of steps, for both kinds of patterns
+    scenario      how steps become lines of a lab test
+    waits         the states for which steps wait
+    habits        the solution's timers and names, with which steps scale their pauses and hold messages
+    situations    what a scenario has brought about, so that the hunt can prefer what it has rarely seen
+
+**Correct Rafts pass.** After the last step, all servers are restarted and connected, and all delays end. Then there
+must be one leader (2A), or the servers must agree on a new command (`Config.one`, from 2B on). Commands are unique.
+"""

@@ -13,8 +13,9 @@ import itertools
 from collections.abc import Callable, Iterator
 from random import Random
 
+from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
-from labrun.labs.lab2.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT, Pattern
+from labrun.labs.lab2.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
     applied,
@@ -215,8 +216,7 @@ def _draw_steps(boundary: Boundary, rng: Random) -> Iterator[Step]:
 def pattern_for(boundary: Boundary) -> Pattern:
     servers = 5 if boundary.is_installed else 3  # a majority commits while the follower and the next leader are away
     steps = functools.partial(_draw_steps, boundary)
-    return Pattern(steps, (servers,), "2D", lambda seen: seen == boundary, str(boundary), is_sign_enough=True)
+    return Pattern(steps, (servers,), lambda seen: seen == boundary, str(boundary), is_sign_enough=True)
 
 
-def boundaries_of(part: str) -> list[Pattern]:
-    return [pattern_for(boundary) for boundary in _all_boundaries()] if part == "2D" else []
+BOUNDARIES = [pattern_for(boundary) for boundary in _all_boundaries()]

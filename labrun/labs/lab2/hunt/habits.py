@@ -18,7 +18,6 @@ from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
 
 PROBE_SERVERS = 7  # each follower shows two election timeouts
-PROBE_PARTS = {"3A": "2C", "3B": "2D"}  # the probe runs without clients, whose commands would hide the heartbeats
 MIN_BEAT, MAX_BEAT = 0.02, 0.5  # s
 MIN_TIMEOUT, MAX_TIMEOUT = 0.2, 5.0  # s
 
@@ -33,6 +32,13 @@ class Habits:
     recognised: Mapping[str, Recognised] = field(default_factory=dict)  # by method: what its names do not tell
     unchecked: Sequence[str] = ()  # the rules that did not apply to the probe, with the reasons
 
+    @property
+    def summary(self) -> str:
+        return (
+            f"pauses scaled to heartbeats every {1000 * self.beat:.0f} ms "
+            f"and election timeouts of up to about {self.timeout:.1f} s"
+        )
+
     def pause_of(self, step: Step) -> int:
         """Return the pause after a step, in ms."""
         return step.pause + round(1000 * (step.beats * self.beat + step.timeouts * self.timeout))
@@ -46,15 +52,16 @@ SLOWEST = Habits(beat=0.25, timeout=MAX_TIMEOUT / 2)
 """The habits with which the probe runs, so that its waits are long enough for any solution."""
 
 
-def probe_for(part: str) -> Scenario:
-    """Return a scenario in which the solution sends each kind of request, and each follower times out."""
-    part = PROBE_PARTS.get(part, part)
-    steps = [Step("await_leader"), Step("cast"), Step("look")]
-    if part == "2D":
-        steps += [Step("crash", roles=FOLLOWER), Step("fill", at=9), Step("await_applied", roles=LEADER, beats=1)]
-        steps += [Step("restart", roles=FOLLOWER), Step("await_applied", roles=FOLLOWER)]
-    elif part != "2A":
-        steps += [Step("burst"), Step("await_applied", roles=LEADER)]
+WITH_A_COMMAND = (Step("burst"), Step("await_applied", roles=LEADER))
+WITH_A_SNAPSHOT = (
+    *(Step("crash", roles=FOLLOWER), Step("fill", at=9), Step("await_applied", roles=LEADER, beats=1)),
+    *(Step("restart", roles=FOLLOWER), Step("await_applied", roles=FOLLOWER)),
+)
+
+
+def probe_for(part: str, requests: Sequence[Step]) -> Scenario:
+    """Return a scenario in which the solution sends the part's `requests`, and each follower times out."""
+    steps = [Step("await_leader"), Step("cast"), Step("look"), *requests]
     steps += [Step("wait", beats=6), Step("hold_requests", roles=EVERY_ROLE, receivers=EVERY_ROLE)]
     steps += [*[Step("await_timeout", roles=all_but(LEADER))] * 2, Step("stop_holding"), Step("lose")]
     return Scenario(part, PROBE_SERVERS, tuple(steps))

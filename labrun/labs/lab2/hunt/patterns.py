@@ -9,9 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from random import Random
-from typing import NamedTuple
 
-from labrun.hunt.execute import Outcome
+from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
@@ -71,11 +70,6 @@ def forgotten_vote(rng: Random) -> Iterator[Step]:
 def silent_winner(rng: Random) -> Iterator[Step]:
     """Servers vote, and then hear nothing from the winner."""
     yield from (requests(EVERY_ROLE, method="AppendEntries"), Step("await_election"), timeouts(rng.choice([2, 3])))
-
-
-def power_cut(rng: Random) -> Iterator[Step]:
-    """All servers restart at once, so that a service has only what it has saved."""
-    yield from (beats(rng.choice([2.5, 8])), Step("bounce", roles=EVERY_ROLE), NEW_LEADER, beats(3))
 
 
 def old_leader(rng: Random) -> Iterator[Step]:
@@ -348,24 +342,6 @@ def late_success(rng: Random) -> Iterator[Step]:
     yield from returning_leader(rng)
 
 
-class Pattern(NamedTuple):
-    steps: Callable[[Random], Iterator[Step]]
-    servers: tuple[int, ...]  # the sizes of clusters to choose from
-    parts: str  # those that have the steps which it needs
-    is_sign: Callable[[Situation], bool] = lambda situation: True  # of its situation, if the waits do not prove it
-    text: str = ""  # of its situation, in place of the docstring of `steps`
-    is_sign_enough: bool = False  # whether the sign proves the situation even if a step has waited in vain
-
-    def has_reached(self, outcome: Outcome) -> bool:
-        """Return whether a run of the pattern has reached its situation."""
-        return (self.is_sign_enough or not outcome.has_missed_a_state) and any(map(self.is_sign, outcome.situations))
-
-    @property
-    def situation(self) -> str:
-        text = self.text or (self.steps.__doc__ or self.steps.__name__).partition("\n")[0].removesuffix(".")
-        return text if self.text else text[0].lower() + text[1:]
-
-
 def _arrival(kinds: str, min_age: int = -2, *, is_reply: bool = False, **facts: bool) -> Callable[[Situation], bool]:
     """Return a test for the arrival of a request of one of these kinds, or of its reply, with these facts."""
 
@@ -380,48 +356,46 @@ def _arrival(kinds: str, min_age: int = -2, *, is_reply: bool = False, **facts: 
 _OF_LEADER = "append install"
 _CONFLICT = _arrival(_OF_LEADER, conflicts=True)
 _OVERTAKEN = _arrival(_OF_LEADER, overtaken=True)
-_FORGOTTEN_VOTE = Pattern(forgotten_vote, (3,), "2C 2D", _arrival("vote", 1, after_restart=True))
+
+FORGOTTEN_VOTE = Pattern(forgotten_vote, (3,), _arrival("vote", 1, after_restart=True))
+OLD_LEADER = Pattern(old_leader, (3, 3, 5), _arrival(_OF_LEADER, 1))
+NEXT_LEADER = Pattern(next_leader, (3,), _arrival(_OF_LEADER, 1, at_leader=True))
+LAGGING_FOLLOWER = Pattern(lagging_follower, (3,), _OVERTAKEN)
+TWO_SNAPSHOTS = Pattern(two_snapshots, (3,), _arrival("install"))
+CONFLICTING_LOG = Pattern(conflicting_log, (3,), _CONFLICT)
+MINORITY = Pattern(minority, (4, 5, 5))
 
 PATTERNS = (
-    Pattern(late_votes, (3,), "2A 2B 2C 2D", _arrival("vote", 1, is_reply=True)),
-    Pattern(rival_candidates, (3,), "2A 2B 2C 2D", _arrival("vote", 0)),
-    Pattern(rival_candidates, (3,), "2C", _arrival("vote", 0)),
-    _FORGOTTEN_VOTE,
-    Pattern(silent_winner, (3,), "2A 2B 2C 2D"),
-    Pattern(old_leader, (3, 3, 5), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1)),
-    Pattern(next_leader, (3,), "2A 2B 2C 2D 3A 3B", _arrival(_OF_LEADER, 1, at_leader=True)),
-    Pattern(outdated_leader, (3,), "2A 2B 2C 2D", _arrival(_OF_LEADER, 2)),
-    Pattern(outdated_snapshots, (3,), "2D", _arrival("install", 2)),
-    Pattern(outdated_candidates, (5,), "2A 2C", _arrival("vote", 2)),
-    Pattern(server_far_behind, (3,), "2C 2D", _arrival("vote", is_reply=True, has_newer_term=True)),
-    Pattern(idle_leader, (3, 5), "2B 2C 2D"),
-    Pattern(lagging_follower, (3,), "2B 2C 2D 3A 3B", _OVERTAKEN),
-    Pattern(lagging_follower, (3,), "2D 3B", _OVERTAKEN),
-    Pattern(lagging_follower, (3,), "3B", _OVERTAKEN),
-    Pattern(older_snapshot, (3,), "2D", _arrival("install", is_applied=True)),
-    Pattern(two_snapshots, (3,), "2D 3B", _arrival("install")),
-    *[Pattern(power_cut, (3,), "3A 3B")] * 2,
-    Pattern(busy_service, (3,), "2D"),
-    Pattern(late_acknowledgement, (3,), "2D"),
-    Pattern(late_entries, (3,), "2D", _arrival("install", overtaken=True)),
-    Pattern(only_a_snapshot, (3,), "2D"),
-    Pattern(refused_snapshot, (3,), "2D", _arrival("install", 1, is_reply=True, at_leader=True)),
-    Pattern(snapshot_over_conflict, (3,), "2D", _arrival("install", conflicts=True)),
-    Pattern(conflict_after_snapshot, (3,), "2D", _CONFLICT),
-    Pattern(snapshot_after_conflict, (3,), "2D", _CONFLICT),
-    Pattern(forgotten_term, (3,), "2C 2D", _arrival("vote", 1, after_restart=True)),
-    Pattern(two_lost_leaders, (3,), "2B 2C 2D", _CONFLICT),
-    Pattern(conflicting_log, (3,), "2B 2C 2D 3A 3B", _CONFLICT),
-    Pattern(figure_8, (5,), "2B 2C 2D", _CONFLICT),
-    Pattern(minority, (4, 5, 5), "2B 2C 2D 3A 3B"),
-    Pattern(returning_leader, (5,), "2B 2C 2D", _CONFLICT),
-    Pattern(late_success, (5,), "2B 2C 2D", _arrival("append", 1, is_reply=True, at_leader=True)),
+    (Pattern(late_votes, (3,), _arrival("vote", 1, is_reply=True)), "2A 2B 2C 2D"),
+    (Pattern(rival_candidates, (3,), _arrival("vote", 0)), "2A 2B 2C 2D"),
+    (Pattern(rival_candidates, (3,), _arrival("vote", 0)), "2C"),
+    (FORGOTTEN_VOTE, "2C 2D"),
+    (Pattern(silent_winner, (3,)), "2A 2B 2C 2D"),
+    (OLD_LEADER, "2A 2B 2C 2D"),
+    (NEXT_LEADER, "2A 2B 2C 2D"),
+    (Pattern(outdated_leader, (3,), _arrival(_OF_LEADER, 2)), "2A 2B 2C 2D"),
+    (Pattern(outdated_snapshots, (3,), _arrival("install", 2)), "2D"),
+    (Pattern(outdated_candidates, (5,), _arrival("vote", 2)), "2A 2C"),
+    (Pattern(server_far_behind, (3,), _arrival("vote", is_reply=True, has_newer_term=True)), "2C 2D"),
+    (Pattern(idle_leader, (3, 5)), "2B 2C 2D"),
+    (LAGGING_FOLLOWER, "2B 2C 2D"),
+    (LAGGING_FOLLOWER, "2D"),
+    (Pattern(older_snapshot, (3,), _arrival("install", is_applied=True)), "2D"),
+    (TWO_SNAPSHOTS, "2D"),
+    (Pattern(busy_service, (3,)), "2D"),
+    (Pattern(late_acknowledgement, (3,)), "2D"),
+    (Pattern(late_entries, (3,), _arrival("install", overtaken=True)), "2D"),
+    (Pattern(only_a_snapshot, (3,)), "2D"),
+    (Pattern(refused_snapshot, (3,), _arrival("install", 1, is_reply=True, at_leader=True)), "2D"),
+    (Pattern(snapshot_over_conflict, (3,), _arrival("install", conflicts=True)), "2D"),
+    (Pattern(conflict_after_snapshot, (3,), _CONFLICT), "2D"),
+    (Pattern(snapshot_after_conflict, (3,), _CONFLICT), "2D"),
+    (Pattern(forgotten_term, (3,), _arrival("vote", 1, after_restart=True)), "2C 2D"),
+    (Pattern(two_lost_leaders, (3,), _CONFLICT), "2B 2C 2D"),
+    (CONFLICTING_LOG, "2B 2C 2D"),
+    (Pattern(figure_8, (5,), _CONFLICT), "2B 2C 2D"),
+    (MINORITY, "2B 2C 2D"),
+    (Pattern(returning_leader, (5,), _CONFLICT), "2B 2C 2D"),
+    (Pattern(late_success, (5,), _arrival("append", 1, is_reply=True, at_leader=True)), "2B 2C 2D"),
 )
-"""A pattern is listed again for the parts in which it has more to find."""
-
-HARM_OF = {"older term": _FORGOTTEN_VOTE}
-"""For a rule of the paper whose purpose is not obvious: a pattern that may show the harm of breaking it."""
-
-
-def patterns_of(part: str) -> list[Pattern]:
-    return [pattern for pattern in PATTERNS if part in pattern.parts]
+"""Each pattern with the parts that have its steps. It is listed again for the parts in which it has more to find."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 import functools
 import itertools
 import textwrap
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import CodeType
 from typing import NamedTuple
 
@@ -20,23 +20,14 @@ from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.hunt.waits import WAITS
-from labrun.parts import is_service_test
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
 
 __tracebackhide__ = True
 
-MAX_COMMANDS = {"2A": 0, "2B": 25, "2C": 25, "2D": 45, "3A": 0, "3B": 0}
-"""The number of commands is limited so that a leader which backs up one entry at each heartbeat passes."""
-
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
 FINAL_COMMAND = 100  # other commands have greater numbers
-
-CONFIG: dict[str, dict[str, int | bool]] = {"2D": {"snapshot": True}, "3B": {"maxraftstate": 1000}}
-"""More arguments of make_config, for each part."""
-
-CLIENTS = 3  # in lab 3: they use the service during the whole scenario
 
 POLL = 20  # ms between two looks at the state for which a step waits
 
@@ -55,7 +46,15 @@ class ScenarioRun:
     """One run of a scenario. With `wait_for_calls`, it pauses before the last check until all Calls have returned."""
 
     def __init__(
-        self, scenario: Scenario, habits: Habits, rules: RuleCheck, situations: Situations, *, wait_for_calls: bool
+        self,
+        scenario: Scenario,
+        habits: Habits,
+        rules: RuleCheck,
+        situations: Situations,
+        *,
+        wait_for_calls: bool,
+        config: Mapping[str, int | bool],
+        max_commands: int,
     ) -> None:
         self.scenario = scenario
         self.lines: list[str] = []  # the executed lines, including the one that failed
@@ -64,6 +63,8 @@ class ScenarioRun:
         self.step_lines = 0  # the number of lines without those that repair and check the cluster
         self.has_missed_a_state = False  # whether a step has waited in vain
         self.checking = False  # whether the last check has begun
+        self._config = config
+        self._max_commands = max_commands
         self._habits = habits
         self._rules = rules
         self._view = situations.view
@@ -81,7 +82,7 @@ class ScenarioRun:
 
     def run(self, make_config: Callable[..., Config]) -> None:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
-        with make_config(self.scenario.servers, **CONFIG.get(self.scenario.part, {})) as cfg:
+        with make_config(self.scenario.servers, **self._config) as cfg:
             for line in self._all_lines():
                 if isinstance(line, _Poll) and line.number > 1:
                     self.lines.pop()
@@ -91,24 +92,23 @@ class ScenarioRun:
                     return
 
     def _all_lines(self) -> Iterator[str | _Poll]:
-        of_service = is_service_test(self.scenario.part)
-        if of_service:
-            yield f"cfg.start_clients({CLIENTS})"
+        yield from self._first_lines()
         for step in self.scenario.steps:
             if self._time_left > 0:
                 yield from self._lines_of(step)
         yield from self._repair()
-        if of_service:
-            if any(step.kind.startswith("hold") for step in self.steps):
-                yield "cfg.ConnectAll()"  # the time limit for the clients' operations begins here
-            yield "cfg.finish_clients()"
-            return
+        yield from self._last_check()
+
+    def _first_lines(self) -> Iterator[str]:
+        yield from ()
+
+    def _last_check(self) -> Iterator[str]:
         self.checking = True
         if self._wait_for_calls:
             yield f"cfg.sleep({MAX_CALL_TIME})"
-        if self._wait_for_calls or self.scenario.part == "2A":
+        if self._wait_for_calls or not self._max_commands:
             yield "cfg.checkOneLeader()"
-        if self.scenario.part != "2A":
+        if self._max_commands:
             yield f"cfg.one({FINAL_COMMAND}, {self.scenario.servers}, True)"
 
     def _lines_of(self, step: Step) -> Iterator[str | _Poll]:
@@ -280,7 +280,7 @@ class ScenarioRun:
 
     def burst_everywhere(self, step: Step) -> Iterator[str]:
         """Send commands to each server. Only the leader accepts them."""
-        most = (MAX_COMMANDS[self.scenario.part] - self._commands) // max(1, len(self._live))
+        most = (self._max_commands - self._commands) // max(1, len(self._live))
         for i in sorted(self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})", min(step.commands, most))
 
@@ -290,7 +290,7 @@ class ScenarioRun:
             yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.01)", 2 * step.commands)
 
     def _start(self, line: str, count: int) -> Iterator[str]:
-        count = min(count, MAX_COMMANDS[self.scenario.part] - self._commands)
+        count = min(count, self._max_commands - self._commands)
         if count > 0:
             first = FINAL_COMMAND + 1 + self._commands
             self._commands += count
@@ -333,19 +333,3 @@ def _each(servers: Iterable[int], line: str) -> Iterator[str]:
 @functools.lru_cache(maxsize=10_000)
 def _compiled(line: str) -> CodeType:
     return compile(line, "<scenario>", "exec")
-
-
-def as_test(scenario: Scenario, lines: list[str], mark: str) -> str:
-    """Return the source of a test file that runs these lines. `mark` contains its marker's arguments, as "seed=7"."""
-    more = "".join(f", {name}={value}" for name, value in CONFIG.get(scenario.part, {}).items())
-    body = [f"        {line}" for part in lines or ["pass"] for line in part.split("\n")]
-    head = [
-        "import pytest",
-        "",
-        "",
-        f'@getattr(pytest.mark, "{scenario.part}")',
-        f"@pytest.mark.hunt({mark})",
-        f"def TestHunt{scenario.part}(make_config):",
-        f"    with make_config({scenario.servers}{more}) as cfg:",
-    ]
-    return "\n".join([*head, *body, ""])

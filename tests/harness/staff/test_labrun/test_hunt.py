@@ -6,7 +6,6 @@ import gc
 import json
 import weakref
 import zlib
-from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -17,20 +16,18 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Outcome, Pattern
 from labrun.hunt.rounds import Rounds
 from labrun.hunt.search import Hunt
+from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
-from labrun.labs.lab2.hunt.boundaries import boundaries_of
-from labrun.labs.lab2.hunt.generate import KINDS, from_pattern, generate, smaller
-from labrun.labs.lab2.hunt.patterns import Pattern, busy_service, patterns_of
-from labrun.labs.lab2.hunt.scenario import MAX_COMMANDS
+from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.situations import Arrival
 from labrun.parts import PARTS
-from labrun.solution import locate
-from labrun.solution.service import find_service
 from staff.support.paths import SOLUTIONS
 from support.fork_server import run_module
+from support.solutions import solutions
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 CORRECT = [
@@ -40,8 +37,12 @@ CORRECT = [
 ]
 
 
+def plan(part: str):
+    return target(part).plan
+
+
 def target(part: str, file: Path = REPOSITORY / "raft/raft.py") -> Target:
-    return Target(locate.find(str(file), REPOSITORY), part)
+    return Target(solutions(file, "kvraft" if part.startswith("3") else None), part)
 
 
 def run_pytest(lab: Lab, *args: object, cwd: Path | None = None) -> pytest.RunResult:
@@ -202,7 +203,7 @@ TWO_THREADS_PUT = """
 
 def test_busy_service_shows_a_snapshot_that_overtakes_entries_on_applych(lab: Lab) -> None:
     raft = target("2D", lab.variant(TWO_THREADS_PUT))
-    scenarios = (from_pattern(Random(k), Pattern(busy_service, (3,), "2D"), "2D") for k in range(20))
+    scenarios = (raft.plan.from_pattern(Random(k), Pattern(busy_service, (3,))) for k in range(20))
     assert any("apply out of order" in execute(raft, scenario, 1).message for scenario in scenarios)
 
 
@@ -277,8 +278,8 @@ def test_correct_raft_passes_generated_scenarios(part: str) -> None:
 def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
     part = {"joins_its_rounds": "2A", "group_commit": "2C"}.get(raft.stem, "2D")  # the last one that it implements
     solution = target(part, raft)
-    for seed, pattern in enumerate(patterns_of(part) + boundaries_of(part)):
-        outcome = execute(solution, from_pattern(Random(seed), pattern, part), seed)
+    for seed, pattern in enumerate([*plan(part).patterns, *plan(part).boundaries]):
+        outcome = execute(solution, plan(part).from_pattern(Random(seed), pattern), seed)
         assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
 
 
@@ -317,9 +318,9 @@ def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("part", PARTS)
 def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
-    drawn = [generate(Random(seed), part) for seed in range(300)]
-    assert {step.kind for scenario in drawn for step in scenario.steps} == set(KINDS[part])
-    drawn += [from_pattern(Random(0), pattern, part) for pattern in patterns_of(part) + boundaries_of(part)]
+    drawn = [plan(part).generate(Random(seed)) for seed in range(300)]
+    assert {step.kind for scenario in drawn for step in scenario.steps} == set(plan(part).kinds)
+    drawn += [plan(part).from_pattern(Random(0), pattern) for pattern in [*plan(part).patterns, *plan(part).boundaries]]
     kinds = {step.kind for scenario in drawn for step in scenario.steps}
     assert ("hold_service" in kinds, "await_applied" in kinds) == (part == "2D", part != "2A")
     assert ("crash" in kinds, "burst" in kinds) == (part in ("2C", "2D"), part != "2A")
@@ -343,15 +344,15 @@ def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
 
 
 def test_first_round_contains_each_pattern_unchanged() -> None:
-    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), "2A") for ms in range(20)]
-    rounds = Rounds(Random(1), "2A", patterns, plain_rounds=1)
+    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,)) for ms in range(20)]
+    rounds = Rounds(Random(1), plan("2A"), patterns, plain_rounds=1)
     assert sorted(rounds.draw().steps[2:] for _ in patterns) == [(Step("wait", pause=ms),) for ms in range(20)]
 
 
 def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
     """Otherwise the printed command would not repeat a failure."""
     fresh, continued = (Hunt(target("2B"), 1, Amount(scenarios=8)) for _ in range(2))
-    continued.try_scenario(generate(Random(0), "2B"), seed=0)
+    continued.try_scenario(plan("2B").generate(Random(0)), seed=0)
     while fresh.left:
         fresh.try_next()
         continued.try_next()
@@ -368,12 +369,12 @@ def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
 
 def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
     hold = Step("hold_requests", pause=11_000, roles=EVERY_ROLE, receivers=EVERY_ROLE)
-    with_service = replace(target("3A"), service=find_service("kvraft", REPOSITORY))
+    with_service = target("3A")
     assert execute(with_service, Scenario("3A", 3, (hold,)), 1).message == ""
 
 
 def test_scenario_frees_its_rules_and_its_world() -> None:
-    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("cut", pause=200))), 1)
+    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("cut", pause=200))), 1, None)
     trial.run()
     assert trial.rules is not None
     monitor = weakref.ref(trial.rules.monitor)
@@ -408,12 +409,12 @@ def test_commands_of_a_scenario_are_unique_and_limited() -> None:
     ranges = [line.partition("range(")[2].partition(")")[0].split(", ") for line in lines if "range(" in line]
     commands = [x for first, end in ranges for x in range(int(first), int(end))]
     commands += [int(line.partition("Start(")[2][:3]) for line in lines if "range(" not in line]
-    assert len(commands) == len(set(commands)) <= MAX_COMMANDS["2B"]
+    assert len(commands) == len(set(commands)) <= plan("2B").max_commands
 
 
 def test_shrunk_scenarios_are_smaller() -> None:
-    scenario = generate(Random(4), "2C")
-    tried = list(smaller(scenario))
+    scenario = plan("2C").generate(Random(4))
+    tried = list(smaller(scenario, plan("2C")))
     assert Scenario("2C", scenario.servers, ()) in tried
     assert scenario not in tried
     assert len(tried) == len(set(tried))

@@ -12,19 +12,18 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Outcome, Pattern
 from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
-from labrun.labs.lab2.hunt.boundaries import boundaries_of, pattern_for
-from labrun.labs.lab2.hunt.generate import from_pattern
-from labrun.labs.lab2.hunt.patterns import Pattern, patterns_of
+from labrun.labs.lab2.hunt.boundaries import pattern_for
+from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.phrases import requests, stored
-from labrun.labs.lab2.hunt.scenario import as_test
 from labrun.labs.lab2.hunt.situations import Boundary
-from labrun.solution import locate
 from staff.support.paths import SOLUTIONS
 from support.fork_server import run_module
+from support.solutions import solutions
 
 SLOW_ELECTIONS = {"ELECTION_TIMEOUT = (0.4, 0.8)": "ELECTION_TIMEOUT = (1.0, 2.0)"}
 FAST_HEARTBEATS = {"HEARTBEAT = 0.12": "HEARTBEAT = 0.05"}
@@ -39,11 +38,11 @@ def changed(folder: Path, changes: dict[str, str], part: str = "2D") -> Target:
         assert old in source
         source = source.replace(old, new)
     (folder / "changed.py").write_text(source)
-    return Target(locate.find(str(folder / "changed.py"), REPOSITORY), part)
+    return Target(solutions(folder / "changed.py"), part)
 
 
 def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
-    return (execute(target, from_pattern(Random(k), pattern, target.part), k) for k in range(count))
+    return (execute(target, target.plan.from_pattern(Random(k), pattern), k) for k in range(count))
 
 
 # --- timers and names ---
@@ -99,7 +98,7 @@ def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
 @pytest.mark.parametrize("changes", [SLOW_ELECTIONS, FAST_HEARTBEATS | OTHER_NAMES], ids=["slow", "fast, renamed"])
 def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, changes: dict[str, str]) -> None:
     target = changed(tmp_path, changes)
-    for pattern in patterns_of("2D") + boundaries_of("2D"):
+    for pattern in [*PLANS["2D"].patterns, *PLANS["2D"].boundaries]:
         for outcome in runs_of(target, pattern, 12):
             assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
             if pattern.has_reached(outcome):
@@ -109,8 +108,8 @@ def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, cha
 
 
 def test_pattern_that_misses_its_situation_is_repeated_at_once() -> None:
-    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), "2A", text=str(ms)) for ms in (1, 2)]
-    rounds = Rounds(Random(1), "2A", patterns, plain_rounds=1)
+    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), text=str(ms)) for ms in (1, 2)]
+    rounds = Rounds(Random(1), PLANS["2A"], patterns, plain_rounds=1)
     for _ in range(1 + FIRST_TRIES):
         scenario = rounds.draw()
         is_missed = scenario.steps[-1].pause == 2
@@ -167,7 +166,7 @@ def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytes
     right = "self.currentTerm = term\n            self.votedFor = None\n            self.persist()"
     wrong = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
     hunt = Hunt(changed(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))
-    (pattern,) = (pattern for pattern in patterns_of("2C") if pattern.steps.__name__ == "forgotten_term")
+    (pattern,) = (pattern for pattern in PLANS["2C"].patterns if pattern.steps.__name__ == "forgotten_term")
     forgets = next(run for run in runs_of(hunt.target, pattern, 30) if run.kind == ("paper", "older term"))
     hunt.try_scenario(forgets.scenario, forgets.seed)
     found = hunt.run()
@@ -190,7 +189,7 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
 
     monkeypatch.setattr(search, "execute", run)
     monkeypatch.setattr(Hunt, "seconds", property(lambda hunt: len(runs)))
-    found = Hunt(Target(locate.find(str(SOLUTIONS / "plain/unchanged.py"), REPOSITORY), "2A"), 1, amount).run()
+    found = Hunt(Target(solutions(SOLUTIONS / "plain/unchanged.py"), "2A"), 1, amount).run()
     assert found is not None
     assert (len(runs), found.is_out_of_time) == (end, True)
 
@@ -199,9 +198,11 @@ def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
     target = changed(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
     failed = next(run for run in runs_of(target, pattern_for(Boundary("log end", -1)), 20) if run.kind)
     assert any("# wait until" in line for line in failed.lines)
-    (lab.pytester.path / "test_scenario.py").write_text(as_test(failed.scenario, failed.lines, f"seed={failed.seed}"))
+    (lab.pytester.path / "test_scenario.py").write_text(
+        target.plan.as_test(failed.scenario, failed.lines, f"seed={failed.seed}")
+    )
     done = run_module("pytest", "test_scenario.py", "--raft", "changed.py", cwd=lab.pytester.path)
-    trial = target.trial(failed.scenario, failed.seed)
+    trial = target.trial(failed.scenario, failed.seed, target.habits)
     with pytest.raises(Exception, match=r"at \d+\.\d+ s") as raised:
         trial.run()
     assert str(raised.value) in done.stdout

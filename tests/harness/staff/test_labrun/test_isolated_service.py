@@ -11,8 +11,9 @@ import pytest
 from conftest import REPOSITORY
 from labrun.isolated.judge import trial as run
 from labrun.solution import locate
-from labrun.solution.service import find_service
+from labrun.solution.solutions import Solutions
 from labwatch import journal
+from support.solutions import find_service
 
 SHORT_TEST = """
 def TestShort3B(make_config):
@@ -43,7 +44,7 @@ def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kin
     (tmp_path / "test_short.py").write_text(SHORT_TEST)
     raft = locate.find("tests/harness/staff/solutions/styles/without_kill.py", REPOSITORY)
     service = find_service("kvraft", REPOSITORY)
-    trial = kind(raft, tmp_path / "test_short.py", "TestShort3B", 1, print, service=service, keep_journal=True)
+    trial = kind(Solutions.of(raft, service), tmp_path / "test_short.py", "TestShort3B", 1, print, keep_journal=True)
     with warnings.catch_warnings(action="error"):  # the Raft's threads are no leaks
         trial.run()
     assert trial.journal is not None

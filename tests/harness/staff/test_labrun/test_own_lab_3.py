@@ -8,8 +8,8 @@ import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labrun import TESTS
-from labrun.solution.package_names import has_own_kvraft
-from labrun.solution.service import needs_service
+from labrun.labs import lab3, lab_of_name
+from labrun.solution.package_names import own_packages
 from support.fork_server import run_module
 
 OWN_LAB_3 = """
@@ -48,12 +48,12 @@ def test_student_keeps_a_module_called_kvraft(lab: Lab, how: str) -> None:
 
 
 def test_service_for_the_lab_is_no_package_of_its_own(tmp_path: Path) -> None:
-    assert not has_own_kvraft([REPOSITORY, tmp_path])
+    assert not own_packages([REPOSITORY, tmp_path])
     (tmp_path / "kvraft").mkdir()
     (tmp_path / "kvraft/server.py").write_text("from kvraft.api import Make")
-    assert not has_own_kvraft([tmp_path])
+    assert not own_packages([tmp_path])
     (tmp_path / "kvraft/api.py").write_text("Make = None")
-    assert has_own_kvraft([tmp_path])
+    assert own_packages([tmp_path])
 
 
 @pytest.mark.parametrize(
@@ -68,6 +68,6 @@ def test_service_for_the_lab_is_no_package_of_its_own(tmp_path: Path) -> None:
 def test_service_is_made_for_tests_that_use_it(tmp_path: Path, test: str, body: str, needs: bool) -> None:
     file = tmp_path / "test_mine.py"
     file.write_text(f"def {test}(make_config):\n    cfg = make_config(3)\n    {body}\n")
-    assert needs_service(test, [file]) is needs
-    assert needs_service("TestBasic3A", [file])
-    assert needs_service("TestBasic3A", [file, TESTS / "test_3a.py"])
+    assert (lab_of_name(test, [file]) is lab3.LAB) is needs
+    assert lab_of_name("TestBasic3A", [file]) is lab3.LAB
+    assert lab_of_name("TestBasic3A", [file, TESTS / "test_3a.py"]) is lab3.LAB

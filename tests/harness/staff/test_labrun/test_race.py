@@ -8,11 +8,11 @@ import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
 from labrun.command_line.options import RACE_SHARE
-from labrun.solution import locate
 from labrun.trials.simulated_world import Watched, server_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.race.report import Place, Race, RacingAccess
+from support.solutions import solutions
 
 SEEDS = 20
 
@@ -21,7 +21,7 @@ def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[
     """Return the races in one trial of a lab test. The test itself may fail."""
     part = test[-2:].lower()
     file = REPOSITORY / f"tests/test_{part}.py"
-    trial = VirtualTrial(locate.find(str(what), Path()), file, test, seed, lambda line: None, race_share=RACE_SHARE)
+    trial = VirtualTrial(solutions(what), file, test, seed, lambda line: None, race_share=RACE_SHARE)
     try:
         trial.execute(LabTest())
     except Exception:

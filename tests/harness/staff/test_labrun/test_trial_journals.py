@@ -15,7 +15,7 @@ import pytest
 from conftest import REPOSITORY, VARIANT, Lab
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
 from labrun.record import from_line, without_numbers
-from labrun.solution import locate
+from labrun.solution.solutions import Solutions
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
@@ -24,14 +24,15 @@ from labrun.watchers.rule_check import RuleCheck
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
 from raft.config import Config
+from support.solutions import solutions
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 RAFT = REPOSITORY / "raft/raft.py"
 RELEASE = pytest.mark.release  # for variants that wait in real time or start workers
 
 
-def of(file: Path) -> locate.Solution:
-    return locate.find(str(file), Path())
+def of(file: Path) -> Solutions:
+    return solutions(file)
 
 
 def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> VirtualTrial:

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.solution.service import files_of_service, find_service
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.code_places import Places, describe
 from labwatch.source.lines import Line, Source
 from labwatch.source.service_places import ServicePlaces
+from support.solutions import find_service
 
 RAFT = """
 def Make():
@@ -107,7 +107,7 @@ def test_function_that_restores_the_term_is_no_setter() -> None:
 
 
 def test_clerk_and_server_may_have_methods_of_the_same_name() -> None:
-    places = ServicePlaces(Source(files_of_service(find_service("kvraft", REPOSITORY))))
+    places = ServicePlaces(Source(find_service("kvraft").likely_files()))
     found = [*places.clerk("Put"), *places.handler("KVServer.PutAppend"), *places.applying()]
     assert [f"{line.file} {line.function}" for line in found] == [
         "client.py PutAppend",

@@ -14,12 +14,12 @@ from conftest import REPOSITORY, Lab
 from labgrade.results import grades
 from labgrade.results.texts import describe_test
 from labrun.record import Cause
-from labrun.solution.service import find_service
 from labrun.trials.evidence import Explanation, explain
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import no_output
 from staff.support.paths import SOLUTIONS
 from staff.test_labwatch.test_recorder import trial_of
+from support.solutions import solutions
 
 MARK = "  # the mistake"
 OTHER_NAMES = {
@@ -40,7 +40,7 @@ def explain_first_failure(raft: Path, test: str, service: Path | None = None) ->
     for seed in range(1, 9):
         trial = trial_of(raft, test, paper=True)
         trial.seed = seed
-        trial.service = find_service(str(service), REPOSITORY) if service else None
+        trial.solutions = solutions(raft, service)
         try:
             with no_output():
                 trial.run()

@@ -12,8 +12,6 @@ from typing import Any
 import pytest
 
 from labrun import HOME
-from labrun.solution.locate import find
-from labrun.solution.service import find_service
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch import picture
 from labwatch.picture import page, write
@@ -25,6 +23,7 @@ from staff.support.browser import Browser, Page
 from staff.support.fake_recording import change, entry
 from staff.test_labwatch.test_picture import HOSTILE, PictureTrial
 from staff.test_labwatch.test_picture_in_browser import evaluate, panel
+from support.solutions import solutions
 
 STYLES = HOME / "tests/harness/staff/solutions/styles"
 REFERENCE = HOME / "raft/raft.py"
@@ -63,10 +62,8 @@ def chromium() -> Iterator[Browser]:
 def open_trial(chromium: Browser, folder: Path, raft: Path, test: str) -> Page:
     """Record one of the SCENARIOS, and open its picture."""
     (folder / "scenarios.py").write_text(SCENARIOS)
-    service = find_service("kvraft", HOME) if test.endswith("3A") else None
-    trial = VirtualTrial(
-        find(str(raft), HOME), folder / "scenarios.py", test, 1, print, service=service, window=Window()
-    )
+    service = "kvraft" if test.endswith("3A") else None
+    trial = VirtualTrial(solutions(raft, service), folder / "scenarios.py", test, 1, print, window=Window())
     trial.run()
     assert trial.journal
     write(folder / "page.html", page(trial.journal.lines(test=test), trial.recording))

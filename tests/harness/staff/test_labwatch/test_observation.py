@@ -25,6 +25,7 @@ from labrpc.harness.command_summary import summarize
 from labrpc.harness.threads import held_at
 from labrun.isolated.judge import trial as isolated
 from labrun.solution import locate as solution
+from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.scheduler import core as scheduler
@@ -148,7 +149,7 @@ def make_trial(folder: Path, habit: str, way: str, **observers: Any) -> VirtualT
         (folder / "test_one.py").write_text(TEST)
     kind, share = WAYS[way]
     found = solution.find(str(folder / "mine.py"), REPOSITORY)
-    return kind(found, folder / "test_one.py", "TestOne2B", 1, print, race_share=share, **observers)
+    return kind(Solutions.of(found), folder / "test_one.py", "TestOne2B", 1, print, race_share=share, **observers)
 
 
 @pytest.mark.parametrize(

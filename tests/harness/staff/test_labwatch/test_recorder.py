@@ -15,8 +15,6 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY
-from labrun.solution.locate import find
-from labrun.solution.service import find_service
 from labrun.trials import virtual_time
 from labrun.trials.trial_recorder import TrialRecorder
 from labrun.trials.trial_run import LabTest
@@ -26,6 +24,7 @@ from labwatch.state.recording import Owner, Recording
 from labwatch.state.values import Opaque, path_text
 from raft.api import ApplyCh
 from staff.support.paths import SOLUTIONS
+from support.solutions import solutions
 
 SERVER = Owner("raft", 0, 1)
 
@@ -232,8 +231,8 @@ def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: P
 
 def trial_of(raft: Path | str, test: str, **options: Any) -> VirtualTrial:
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    service = find_service("kvraft", REPOSITORY) if "3" in test[-2:] else None
-    return VirtualTrial(find(str(raft), REPOSITORY), file, test, 1, lambda line: None, service=service, **options)
+    service = "kvraft" if "3" in test[-2:] else None
+    return VirtualTrial(solutions(raft, service), file, test, 1, lambda line: None, **options)
 
 
 def failed_and_repeated(raft: Path, test: str) -> VirtualTrial:

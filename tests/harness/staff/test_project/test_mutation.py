@@ -12,8 +12,8 @@ import pytest
 from conftest import REPOSITORY
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Pattern
 from labrun.labs.lab2.hunt import patterns
-from labrun.labs.lab2.hunt.generate import from_pattern
 from staff.tools.mutation import explanations, report, steps
 from staff.tools.mutation.changes import add_probes, find_changes
 from staff.tools.mutation.judgements import FOLDER, Judgement, read_judgements
@@ -315,9 +315,9 @@ NEEDED = [
 def test_pattern_shows_a_mistake(pattern: str, servers: int, place: str, kind: str, words: str) -> None:
     mutant = find_mutant("raft", place, kind)
     with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
-        target = Target(copy.raft, "2D")
+        target = Target(copy.solutions_for("2D"), "2D")
         for seed in range(60):
-            scenario = from_pattern(Random(seed), patterns.Pattern(getattr(patterns, pattern), (servers,), "2D"), "2D")
+            scenario = target.plan.from_pattern(Random(seed), Pattern(getattr(patterns, pattern), (servers,)))
             outcome = execute(target, scenario, seed)
             if any(words in text for text in (outcome.message, *outcome.warnings.values())):
                 return

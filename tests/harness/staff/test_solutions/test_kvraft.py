@@ -19,9 +19,9 @@ from labrun.hunt.search import Hunt
 from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.trial import IsolatedTrial
 from labrun.solution import load, locate
-from labrun.solution.service import find_service
 from labrun.trials.trial_run import RaceFound
 from labrun.trials.virtual_time import VirtualTrial
+from support.solutions import find_service, solutions
 
 SERVICES = GALLERY.with_name("broken_services")
 STYLES = GALLERY.with_name("styles")
@@ -44,8 +44,7 @@ def run(
     """Run a test of lab 3, and return what it printed. Raises what the test raises."""
     lines: list[str] = []
     file = TESTS / f"test_{test[-2:].lower()}.py"
-    found = find_service(service, HOME)
-    kind(locate.find(raft, HOME), file, test, seed, lines.append, service=found).run()
+    kind(solutions(raft, service), file, test, seed, lines.append).run()
     return lines
 
 
@@ -216,8 +215,8 @@ def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> Non
 @pytest.mark.release
 def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MOST_RUNS", 10)
-    service = find_service(str(SERVICES / "starts_without_its_snapshot.py"), HOME)
-    target = Target(locate.find("raft/raft.py", HOME), "3B", service=service)
+    service = SERVICES / "starts_without_its_snapshot.py"
+    target = Target(solutions(service=service), "3B")
     found = Hunt(target, 1, Amount(scenarios=20)).run()
     assert found is not None
     assert found.outcome.message.startswith("history is not linearizable")

@@ -14,9 +14,9 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
 from labrun.isolated.judge import trial as isolated
-from labrun.solution import locate as solution
 from labrun.trials.virtual_time import VirtualTrial
 from staff.tools.check_causes import diagnose
+from support.solutions import solutions
 
 SEEDS = range(1, 4)
 
@@ -37,7 +37,7 @@ def write_raft(folder: Path, methods: str) -> Path:
 
 
 def run(kind: type[VirtualTrial], raft: Path, seed: int) -> None:
-    kind(solution.find(str(raft), REPOSITORY), REPOSITORY / "tests/test_2b.py", "TestCount2B", seed, print).run()
+    kind(solutions(raft), REPOSITORY / "tests/test_2b.py", "TestCount2B", seed, print).run()
 
 
 NEEDS_FORK = pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")

@@ -42,10 +42,19 @@ home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
 from labrun import HOME, solution
 from labrun.isolated.judge.trial import IsolatedTrial
-from labrun.solution.service import find_service
 from labrun.trials.virtual_time import VirtualTrial
 assert home.resolve() == HOME.resolve(), HOME
 found = solution.find(sys.argv[2], Path())
+
+
+def arguments(has_service):
+    "The first argument of a trial, and its keywords. Release 3e1d70c takes the service as a keyword."
+    if not (home / "labrun/labs").is_dir():
+        from labrun.solution.service import find_service
+        return found, {"service": find_service("kvraft", home) if has_service else None}
+    from labrun.labs.lab3 import SERVICE
+    from labrun.solution.solutions import Solutions
+    return Solutions.of(found, solution.find("kvraft", home, SERVICE)) if has_service else Solutions.of(found), {}
 
 
 def used():
@@ -60,13 +69,13 @@ def used():
 
 for line in sys.stdin:
     file, tests, seed, isolate, race, paper = json.loads(line)
-    service = find_service("kvraft", home) if Path(file).name.startswith("test_3") else None
+    solutions, more = arguments(Path(file).name.startswith("test_3"))
     share = 0.0 if race else None
     kind = IsolatedTrial if isolate else VirtualTrial
     began = used()
     for test in tests:
         gc.disable()  # as the plugin does: a world is collected after its trial
-        trial = kind(found, Path(file), test, seed, lambda line: None, race_share=share, paper=paper, service=service)
+        trial = kind(solutions, Path(file), test, seed, lambda line: None, race_share=share, paper=paper, **more)
         trial.run()
         gc.enable()
     print(used() - began, flush=True)

@@ -28,10 +28,11 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
+from labrun.labs.lab3 import SERVICE  # noqa: E402
 from labrun.parts import is_service_test  # noqa: E402
 from labrun.record import message_of, without_numbers  # noqa: E402
 from labrun.solution import locate  # noqa: E402
-from labrun.solution.service import find_service  # noqa: E402
+from labrun.solution.solutions import Solutions  # noqa: E402
 from labrun.trials.evidence import explain  # noqa: E402
 from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
 from labrun.watchers.rule_check import RuleCheck  # noqa: E402
@@ -65,10 +66,10 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Dia
     In lab 3, the other half is the reference.
     """
     raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
-    service = find_service(kvraft, REPOSITORY) if is_service_test(test) else None
-    found = locate.find(raft, REPOSITORY)
+    service = [locate.find(kvraft, REPOSITORY, SERVICE)] if is_service_test(test) else []
+    found = Solutions.of(locate.find(raft, REPOSITORY), *service)
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True, service=service)
+    trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True)
     message, error = "", None
     with warnings.catch_warnings(record=True) as seen:
         warnings.simplefilter("always")

@@ -23,7 +23,7 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from labrun.solution.locate import SHIPPED, SolutionError
+from labrun.solution.locate import SolutionError
 
 from . import explanations, report
 from .arguments import amount_or_zero, regex
@@ -31,7 +31,7 @@ from .judgements import read_judgements
 from .measurement import Measurement
 from .results import FOLDER, Result, Results
 from .steps import UnchangedFails
-from .subject import Subject
+from .subject import SHIPPED, Subject
 from .variation_check import CannotVary, check_variation
 from .variations import VARIATIONS
 

@@ -19,12 +19,11 @@ import msgspec
 
 from labrun import HOME
 from labrun.command_line.options import Amount
-from labrun.solution.locate import SHIPPED
 
 from .arguments import amount, regex
 from .results import FOLDER, folder_for_this_lab
 from .steps import Finding, hunt_unchanged
-from .subject import Subject
+from .subject import SHIPPED, Subject
 from .variation_check import CannotVary, check_variation
 from .variations import VARIATIONS
 

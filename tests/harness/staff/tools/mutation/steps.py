@@ -22,7 +22,8 @@ from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
 from labrun.command_line.options import Amount
-from labrun.hunt.execute import Outcome, Target
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
 from labrun.trials import evidence
@@ -153,8 +154,7 @@ def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baselin
 
 def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Finding:
     lines: list[str] = []
-    service = copy.service_for(test)
-    trial = VirtualTrial(copy.raft, test_file(test), test, seed, lines.append, paper=True, service=service)
+    trial = VirtualTrial(copy.solutions_for(test), test_file(test), test, seed, lines.append, paper=True)
     with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
@@ -182,7 +182,7 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: b
 
     The parts get equal shares of the seconds or of the scenarios. With scenarios, the result is repeatable.
     """
-    hunts = {part: Hunt(Target(copy.raft, part, service=copy.service_for(part)), seed, amount) for part in parts}
+    hunts = {part: Hunt(Target(copy.solutions_for(part), part), seed, amount) for part in parts}
     cpu = dict.fromkeys(parts, 0.0)
     finding, scenarios = Finding("none"), 0
     while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
@@ -203,7 +203,9 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: b
 
 def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
     """Run a scenario again with a recording. If it fails, return a finding with facts and causes."""
-    trial = target.trial(outcome.scenario, outcome.seed, wait_for_calls=outcome.waited_for_calls, keep_journal=True)
+    trial = target.trial(
+        outcome.scenario, outcome.seed, target.habits, wait_for_calls=outcome.waited_for_calls, keep_journal=True
+    )
     trial.window = Window()
     try:
         with no_output():

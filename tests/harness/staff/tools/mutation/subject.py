@@ -11,9 +11,11 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
+from labrun.labs.lab2 import RAFT
+from labrun.labs.lab3 import SERVICE
 from labrun.parts import PARTS, SERVICE_PARTS, is_service_test
-from labrun.solution.locate import SHIPPED, Solution, find
-from labrun.solution.service import files_of_service, find_service
+from labrun.solution.locate import Solution, find
+from labrun.solution.solutions import Solutions
 
 from .changes import Change, find_changes
 from .variations import Variation
@@ -30,6 +32,9 @@ class Mutant:
     change: Change
 
 
+SHIPPED = HOME / RAFT.main_file
+
+
 @dataclass(frozen=True)
 class Subject:
     """A correct Raft, or a correct service that runs on the reference Raft."""
@@ -41,7 +46,7 @@ class Subject:
     @classmethod
     def find(cls, what: str, *, is_service: bool) -> Subject:
         """Find a solution as --raft or --service does. Raises SolutionError."""
-        return cls((find_service if is_service else find)(what, Path.cwd()), is_service)
+        return cls(find(what, Path.cwd(), SERVICE if is_service else RAFT), is_service)
 
     @property
     def name(self) -> str:
@@ -68,7 +73,7 @@ class Subject:
     @cached_property
     def sources(self) -> dict[Path, str]:
         """The solution's own files, with their contents."""
-        files = files_of_service(self.solution) if self.is_service else self.solution.likely_files()
+        files = self.solution.likely_files()
         return {file: file.read_text() for file in files if file.is_relative_to(self.solution.root)}
 
     @cached_property
@@ -96,7 +101,7 @@ class Subject:
             place = str(self.write(changed, Path(temporary, "changed")))
             raft, service = (str(SHIPPED), place) if self.is_service else (place, "kvraft")
             yield Copy(
-                find(raft, HOME), find_service(service, HOME), self.variation.true_hints if self.variation else ()
+                find(raft, HOME), find(service, HOME, SERVICE), self.variation.true_hints if self.variation else ()
             )
 
 
@@ -108,9 +113,9 @@ class Copy:
     service: Solution
     true_hints: tuple[str, ...]  # the beginnings of hints that are due to the variation, and not to a change
 
-    def service_for(self, test: str) -> Solution | None:
-        """Return the service if a test, or a part, needs one."""
-        return self.service if is_service_test(test) else None
+    def solutions_for(self, test: str) -> Solutions:
+        """Return the Raft, with the service if a test or a part needs one."""
+        return Solutions.of(self.raft, self.service) if is_service_test(test) else Solutions.of(self.raft)
 
 
 def test_file(test: str) -> Path:

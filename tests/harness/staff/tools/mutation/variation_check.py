@@ -11,14 +11,14 @@ from statistics import mean
 from typing import NamedTuple
 
 from labrun.record import message_of
-from labrun.solution.locate import SHIPPED
+from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.trials.world_trial import no_output
 from labsim import World
 from raft.config import Config
 
-from .subject import Subject
+from .subject import SHIPPED, Subject
 
 SERVERS = 3
 IDLE_TIME, ALONE_TIME, POLL_TIME = 3.0, 20.0, 0.02  # s
@@ -77,7 +77,7 @@ def _span(times: list[float] | tuple[float, float]) -> tuple[float, float]:
 def measure_times(subject: Subject) -> Times:
     """Count the RPCs of an idle cluster, then cut off all servers and time their new terms."""
     with subject.copy({}) as copy, no_output():
-        trial = _TimingTrial(copy.raft, Path(__file__), "TestTimes2A", 1, lambda line: None)
+        trial = _TimingTrial(Solutions.of(copy.raft), Path(__file__), "TestTimes2A", 1, lambda line: None)
         trial.run()
     return trial.times
 

@@ -16,14 +16,12 @@ from dataclasses import replace
 from pathlib import Path
 from statistics import median
 
-from labrun.solution.locate import SHIPPED
-
 from .arguments import amount, regex
 from .measurement import Measurement
 from .report import markdown
 from .results import FOLDER, Results, folder_for_this_lab
 from .steps import UnchangedFails
-from .subject import Subject
+from .subject import SHIPPED, Subject
 from .variation_check import CannotVary, check_variation
 from .variations import VARIATIONS
 

@@ -1,16 +1,15 @@
-"""Find the Raft among the files of a folder, for `pytest --raft FOLDER` and for the grader. Nothing is executed.
+"""Find a solution among the files of a folder, for pytest's options and for the grader. Nothing is executed.
 
-The Raft is the first of these that offers `Make`, in the innermost folder that contains all Python files:
+The solution is the first of these that offers its first entry point, in the innermost folder with all Python files:
 
-1. the file or folder that the handout's pyproject.toml names (`raft = "mine.py"`)
-2. `__init__.py`, unless it only imports from `raft.py` or `myraft.py`: the folder is a package
-3. `raft.py`
-4. `raft/raft.py`, as in the whole handout
-5. `myraft.py`, as in the student guide
-6. the only file anywhere that defines `Make`, or else the only one that mentions it; of several, the only `raft.py`
+1. the file or folder that the ini setting in a handout's pyproject.toml names
+2. `__init__.py`, unless it only imports from one of the usual files: the folder is a package
+3. the piece's usual files, in their order
+4. the only file anywhere that defines the entry point, or else the only one that mentions it; of several, the only one
+   with the usual name
 
-In the first five, a file that contains the name `Make` offers it, because it can be defined in many ways. The lab's own
-skeleton and reference Raft, if the student has not changed them, count only if there is nothing else.
+In the first three, a file that contains the entry point's name offers it, because it can be defined in many ways. The
+lab's own skeleton and reference solution, if the student has not changed them, count only if there is nothing else.
 """
 
 from __future__ import annotations
@@ -32,23 +31,16 @@ from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from labrpc.harness.wording import shown
-from labrun.lab_files import HOME, PACKAGES, RAFT_SKELETON, REFERENCE_RAFT
+from labrun.lab_files import HOME, MANIFEST, PACKAGES, STUDENT_PACKAGES
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.record import Piece
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""
 
-USUAL_FILES = ("raft.py", "raft/raft.py", "myraft.py")
 MEGABYTE = 1_000_000
 MAX_FILES = 20_000  # that `Folder.on_disk` lists
 TOOL_FOLDERS = {"venv", "node_modules", "site-packages", "__pycache__", "__MACOSX"}  # and those that begin with a dot
-
-RELEASED_FILES = {
-    *("621bb6fafd2396e2", "baabbae43d17c4d4"),  # 97a521f
-    *("349c9c954ffe0141", "a590aa2c0b08ede4"),  # 79d03a1
-    *("194eb583a27f789a", "ce1ee639d49d724b"),  # b7ef8d7
-    *("c5ca56a30c7c2f68", "ce1ee639d49d724b"),  # e33de1a
-}
-"""How the SHA-256 of the skeleton and of the reference Raft begins in each release. Students keep their copies."""
 
 
 class TooMuchSource(Exception):
@@ -61,22 +53,22 @@ class Source:
 
     problem: str = ""  # "is not valid in Python ..."
     tree: ast.Module | None = None
-    mentions: bool = False  # the name Make occurs, or may come from `import *`
-    defines: bool = False  # Make, by def, class or assignment
+    mentions: bool = False  # the name of the entry point occurs, or may come from `import *`
+    defines: bool = False  # the entry point, by def, class or assignment
     imports: frozenset[str] = frozenset()  # modules, by absolute imports
-    shipped: bool = False  # the lab's skeleton or reference Raft, apart from comments and docstrings
+    shipped: bool = False  # the lab's skeleton or reference solution, apart from comments and docstrings
 
     @classmethod
-    def of(cls, code: bytes, name: str) -> Source:
+    def of(cls, code: bytes, name: str, piece: Piece = DEFAULT_LAB.subject) -> Source:
         if not code.strip():
             is_package = posixpath.basename(name) == "__init__.py"
-            return cls(problem="" if is_package else "is empty: hand in the file with your Raft")
+            return cls(problem="" if is_package else f"is empty: hand in the file with your {piece.name}")
         if problem := encoding_problem(code):
             return cls(problem=problem)
         try:
             with warnings.catch_warnings(action="ignore"):  # of a backslash that escapes nothing
                 tree = ast.parse(code)
-                symbols = symtable.symtable(cast(Any, code), "raft.py", "exec").get_symbols()  # it takes bytes, too
+                symbols = symtable.symtable(cast(Any, code), "solution.py", "exec").get_symbols()  # it takes bytes, too
         except SyntaxError as e:
             line = f", line {e.lineno}" if e.lineno else ""
             version = "{}.{}".format(*sys.version_info)
@@ -85,22 +77,23 @@ class Source:
             return cls(problem=f"cannot be read as Python: {shown(str(e), 100) or type(e).__name__}")
         modules = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
         modules |= {n.module for n in ast.walk(tree) if isinstance(n, ast.ImportFrom) and n.module and not n.level}
-        defines = any(symbol.get_name() == "Make" and symbol.is_assigned() for symbol in symbols)
+        entry = piece.entry_points[0].name
+        defines = any(symbol.get_name() == entry and symbol.is_assigned() for symbol in symbols)
         return cls(
             tree=tree,
             imports=frozenset(modules),
-            mentions=b"Make" in code or b"import *" in code,
+            mentions=entry.encode() in code or b"import *" in code,
             defines=defines,
-            shipped=defines and _is_shipped(code, tree),
+            shipped=defines and _is_shipped(code, tree, piece),
         )
 
-    @property
-    def only_forwards(self) -> bool:
-        """Whether the file imports from a module `raft` or `myraft`, and has no code besides imports and `__all__`."""
+    def only_forwards(self, files: Iterable[str]) -> bool:
+        """Whether the file imports from one of these files, and has no code besides imports and `__all__`."""
         body = self.tree.body if self.tree else []
         modules = {(node.module or "").rpartition(".")[2] for node in body if isinstance(node, ast.ImportFrom)}
         code = [node for node in body if not isinstance(node, ast.Import | ast.ImportFrom) and not _is_docstring(node)]
-        return bool(modules & {"raft", "myraft"}) and all(ast.unparse(node).startswith("__") for node in code)
+        forwards = any(Path(file).stem in modules for file in files)
+        return forwards and all(ast.unparse(node).startswith("__") for node in code)
 
 
 def encoding_problem(code: bytes) -> str:
@@ -117,12 +110,12 @@ def _is_docstring(node: ast.AST) -> bool:
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
-def _is_shipped(code: bytes, tree: ast.Module) -> bool:
+def _is_shipped(code: bytes, tree: ast.Module, piece: Piece) -> bool:
     digest = hashlib.sha256(code.replace(b"\r\n", b"\n")).hexdigest()
-    if digest[:16] in RELEASED_FILES:
+    if digest[:16] in piece.released_digests:
         return True
-    manifest = HOME / ".lab.json"  # in a handout, whose raft.py is the student's, it has the digests of all files
-    return digest.encode() in manifest.read_bytes() if manifest.is_file() else _shape(tree) in _shipped_shapes()
+    manifest = HOME / MANIFEST  # in a handout, whose solution is the student's, it has the digests of all files
+    return digest.encode() in manifest.read_bytes() if manifest.is_file() else _shape(tree) in _shipped_shapes(piece)
 
 
 def _shape(tree: ast.AST) -> tuple[object, ...]:
@@ -137,33 +130,45 @@ def _shape(tree: ast.AST) -> tuple[object, ...]:
 
 
 @functools.cache
-def _shipped_shapes() -> set[tuple[object, ...]]:
-    files = [REFERENCE_RAFT, RAFT_SKELETON]
+def _shipped_shapes(piece: Piece) -> set[tuple[object, ...]]:
+    main = piece.files[0]
+    files = [HOME / main.reference, HOME / main.skeleton] if piece.package else []  # only the project's labs ship any
     return {_shape(ast.parse(file.read_bytes())) for file in files if file.is_file()}
 
 
 class Candidates(NamedTuple):
-    """The files that may be the Raft: none, one, or several among which the rules do not decide.
+    """The files that may be the solution: none, one, or several among which the rules do not decide.
 
-    A single file may have a `problem`, which then is the reason why no Raft was found.
+    A single file may have a `problem`, which then is the reason why no solution was found.
     """
 
     files: list[str]
     rule: str = ""  # why it was chosen: "settings", "name" or "search"
+    usual_name: str = ""  # which decides among several files
 
     @property
     def best(self) -> str | None:
-        """The only file, or the only one that is called raft.py; None if there is neither."""
-        files = self.files if len(self.files) == 1 else [name for name in self.files if name.endswith("/raft.py")]
+        """The only file, or the only one with the usual name; None if there is neither."""
+        files = self.files
+        if len(files) > 1:
+            files = [name for name in files if name.endswith(f"/{self.usual_name}")]
         return files[0] if len(files) == 1 else None
 
 
 class Folder:
     """The files below `root`, by their relative paths with slashes. Each is parsed when it is first needed."""
 
-    def __init__(self, root: Path, files: Iterable[str], max_file: int = MEGABYTE, max_total: int = 2 * MEGABYTE):
+    def __init__(
+        self,
+        root: Path,
+        files: Iterable[str],
+        max_file: int = MEGABYTE,
+        max_total: int = 2 * MEGABYTE,
+        piece: Piece = DEFAULT_LAB.subject,
+    ) -> None:
         """`max_file` and `max_total` limit the bytes that are parsed."""
         self.root = root
+        self.piece = piece
         self.python = sorted(name for name in files if name.endswith(".py"))
         common = posixpath.commonpath([posixpath.dirname(name) for name in self.python] or [""])
         self.top = f"{common}/" if common else ""  # the innermost folder that contains all Python files
@@ -173,9 +178,9 @@ class Folder:
         self._sources: dict[str, Source] = {}
 
     @classmethod
-    def on_disk(cls, root: Path) -> Folder:
+    def on_disk(cls, root: Path, piece: Piece = DEFAULT_LAB.subject) -> Folder:
         """The files in a student's folder, without those of tools."""
-        return cls(root, itertools.islice(_list_files(root), MAX_FILES))
+        return cls(root, itertools.islice(_list_files(root), MAX_FILES), piece=piece)
 
     def source(self, name: str) -> Source:
         """Parse a file. Raises TooMuchSource and OSError."""
@@ -184,14 +189,14 @@ class Folder:
             size = file.stat().st_size
             if size > self._max_file:
                 most = f"{self._max_file / MEGABYTE:g} MB"
-                return Source(problem=f"is larger than {most}, which no Raft is: hand in the source")
+                return Source(problem=f"is larger than {most}, which no {self.piece.name} is: hand in the source")
             self._left -= size
             if self._left < 0:
                 raise TooMuchSource
-            self._sources[name] = Source.of(file.read_bytes(), name)
+            self._sources[name] = Source.of(file.read_bytes(), name, self.piece)
         return self._sources[name]
 
-    def find_raft(self) -> Candidates:
+    def find_solution(self) -> Candidates:
         """Apply the rules at the top of this module. Raises TooMuchSource and OSError."""
         shipped = ""
         for rule, names in (("settings", self._named_in_settings()), ("name", self._usual_files(self.top))):
@@ -203,13 +208,14 @@ class Folder:
                     return Candidates([name], rule)
         if not shipped:
             return self._search(self.python)
-        of_lab = tuple(f"{self.top}{name}{end}" for name in LAB - {"raft"} for end in ("/", ".py") if self._is_handout)
+        foreign = LAB - {self.piece.package} if self._is_handout else ()
+        of_lab = tuple(f"{self.top}{name}{end}" for name in foreign for end in ("/", ".py"))
         own = [name for name in self.python if not name.startswith(of_lab) and not self.source(name).shipped]
-        has_own = any(self.source(name).defines and not _is_service_api(name) for name in own)
+        has_own = any(self.source(name).defines and not _is_api(name) for name in own)
         return self._search(own) if has_own else Candidates([shipped], "name")
 
-    def other_rafts(self, chosen: str) -> list[str]:
-        """The student's other files that define Make, at the top or beside the chosen one, and that it does not use."""
+    def other_solutions(self, chosen: str) -> list[str]:
+        """The student's other files that define the entry point, at the top or beside the chosen one, unused by it."""
         source, others = self.source(chosen), []
         imported = {part for node in ast.walk(source.tree or ast.Pass()) for part in _imported_names(node)}
         folders = {posixpath.dirname(chosen), posixpath.dirname(self.top)}
@@ -223,20 +229,20 @@ class Folder:
         return others
 
     def _usual_files(self, folder: str) -> list[str]:
-        """The files of rules 2 to 5 that exist in a folder, which is "" or ends in a slash."""
+        """The files of rules 2 and 3 that exist in a folder, which is "" or ends in a slash."""
         package = f"{folder}__init__.py"
-        usual = [f"{folder}{name}" for name in USUAL_FILES if f"{folder}{name}" in self.python]
+        usual = [f"{folder}{name}" for name in self.piece.usual_files if f"{folder}{name}" in self.python]
         if package in self.python:
-            usual.insert(len(usual) if self.source(package).only_forwards else 0, package)
+            usual.insert(len(usual) if self.source(package).only_forwards(self.piece.usual_files) else 0, package)
         return usual
 
     def _named_in_settings(self) -> Iterator[str]:
-        """The files that the setting `raft` of a handout may mean: a file, a folder, or a dotted module."""
+        """The files that the ini setting of a handout may mean: a file, a folder, or a dotted module."""
         if not self._is_handout:
             return
         try:
             settings = tomllib.loads((self.root / self.top / "pyproject.toml").read_text("utf-8"))
-            what = posixpath.normpath(settings["tool"]["pytest"]["ini_options"]["raft"])
+            what = posixpath.normpath(settings["tool"]["pytest"]["ini_options"][self.piece.setting])
         except (OSError, ValueError, LookupError, TypeError, RecursionError):
             return
         for path in dict.fromkeys((self.top + what, self.top + what.replace(".", "/"))):
@@ -248,16 +254,17 @@ class Folder:
                 yield best
 
     def _search(self, names: list[str]) -> Candidates:
-        """Look for Make in these files. Without it, return the first file that cannot be parsed."""
-        names = [name for name in names if not _is_service_api(name)]
+        """Look for the entry point in these files. Without it, return the first file that cannot be parsed."""
+        names = [name for name in names if not _is_api(name)]
         offering = [name for name in names if self.source(name).defines]
         offering = offering or [name for name in names if self.source(name).mentions]
-        return Candidates(offering or [name for name in names if self.source(name).problem][:1], "search")
+        offering = offering or [name for name in names if self.source(name).problem][:1]
+        return Candidates(offering, "search", self.piece.usual_files[0])
 
 
-def _is_service_api(name: str) -> bool:
-    """Whether a path is that of the lab's kvraft/api.py, whose Make only passes a call on to the Raft."""
-    return f"/{name}".endswith("/kvraft/api.py")
+def _is_api(name: str) -> bool:
+    """Whether a path is that of a lab's api.py, which may have a function that only passes a call on to a solution."""
+    return f"/{name}".endswith(tuple(f"/{package}/api.py" for package in STUDENT_PACKAGES))
 
 
 def _imported_names(node: ast.AST) -> list[str]:

@@ -1,0 +1,81 @@
+"""The solutions that the command line and the ini file choose, for each lab of a run."""
+
+from __future__ import annotations
+
+import pytest
+
+from labrun.command_line.options import get_option, words_of
+from labrun.labs import DEFAULT_LAB, LABS, PIECES, own
+from labrun.labs.record import Lab, Piece
+from labrun.solution.locate import Solution, find
+from labrun.solution.solutions import Solutions
+
+SOLUTION_OPTIONS = (*(piece.option for piece in PIECES), own.OPTION)
+
+_OWN_LAB = pytest.StashKey[Lab | None]()
+
+
+class ChosenSolutions:
+    """Finds a solution when a lab first needs it, because a sandbox has only the pieces of the graded lab."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._found: dict[tuple[Piece, object], Solution] = {}
+
+    def of(self, lab: Lab) -> Solutions:
+        """Return the solutions for a lab's tests. Raises SolutionError."""
+        for piece in lab.pieces:
+            if (piece, lab.home) not in self._found:
+                self._found[piece, lab.home] = self._find(lab, piece)
+        return Solutions(lab, tuple(self._found[piece, lab.home] for piece in lab.pieces))
+
+    def words(self) -> list[str]:
+        """Return the options that choose solutions, with their values."""
+        return [word for option in SOLUTION_OPTIONS for word in words_of(self._config, option)]
+
+    def _find(self, lab: Lab, piece: Piece) -> Solution:
+        config = self._config
+        if what := self._named_by_option(piece):
+            return find(what, config.invocation_params.dir, piece)
+        ini_folder = config.inipath.parent if config.inipath else config.rootpath
+        if piece.setting and (what := config.getini(piece.setting)):
+            return find(what, ini_folder, piece)
+        is_in_tree = bool(piece.package) and (ini_folder / piece.main_file).is_file()  # the tree in which the tests run
+        return find(piece.default, ini_folder if is_in_tree else lab.home, piece)
+
+    def _named_by_option(self, piece: Piece) -> str | None:
+        """Return the value of a piece's option, or the folder of another piece if it contains this one, too."""
+        if what := get_option(self._config, piece.option):
+            return str(what)
+        above = [lab.subject for lab in LABS if piece in lab.pieces[:-1]]
+        folders = filter(None, (get_option(self._config, other.option) for other in above))
+        start = self._config.invocation_params.dir
+        return next((folder for folder in folders if (start / folder / piece.usual_files[0]).is_file()), None)
+
+
+def set_own_lab(config: pytest.Config, lab: Lab | None) -> None:
+    """Note the instructor's own lab whose tests the command line means."""
+    config.stash[_OWN_LAB] = lab
+
+
+def own_lab(config: pytest.Config) -> Lab | None:
+    return config.stash.get(_OWN_LAB, None)
+
+
+def main_lab(config: pytest.Config) -> Lab:
+    """Return the lab that a run is about: an instructor's own, or the last one whose solution an option names.
+
+    Raises pytest.UsageError for the option of another lab's solution.
+    """
+    named = [lab for lab in LABS if get_option(config, lab.subject.option)]
+    if lab := own_lab(config):
+        if named:
+            raise pytest.UsageError(f"{named[0].subject.option} does not apply to {lab.name}: write {own.OPTION}")
+        return lab
+    if get_option(config, own.OPTION):
+        usual = DEFAULT_LAB.subject
+        raise pytest.UsageError(
+            f"{own.OPTION} needs a lab with a {own.FILE_NAME}: run pytest in its folder, or for a {usual.name} write "
+            f"{usual.option}"
+        )
+    return named[-1] if named else DEFAULT_LAB

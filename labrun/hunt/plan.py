@@ -1,0 +1,130 @@
+"""What a hunt needs to know of a lab: the scenarios of one part, and how to run them."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from random import Random
+from typing import Any, NamedTuple, Protocol
+
+from labrun.hunt.steps import Scenario, Step
+from labrun.record import Cause
+from labrun.solution.solutions import Solutions
+from labrun.trial_id import hunt_of
+from labrun.trials.virtual_time import VirtualTrial
+
+
+@dataclass
+class Outcome:
+    """The result of running a scenario."""
+
+    scenario: Scenario  # without the steps that had no effect
+    seed: int
+    waited_for_calls: bool  # whether there was a pause before the last check
+    lines: list[str] = field(default_factory=list)  # the executed lines
+    steps: int = 0  # the number of lines without those that repair and check the cluster
+    kind: tuple[Cause, str] | None = None  # equal for failures of one kind; None if the scenario passed
+    message: str = ""
+    warnings: dict[str, str] = field(default_factory=dict)  # of the lab's rules, by kind
+    situations: list[Hashable] = field(default_factory=list)  # that the scenario has brought about
+    has_missed_a_state: bool = False  # whether a step has waited in vain
+    has_reached_check: bool = False  # whether the last check has begun
+    timed_steps: tuple[Step, ...] = ()  # the scenario's steps, with a pause in ms in place of each wait
+
+    def is_like(self, other: Outcome) -> bool:
+        """Whether it has the other outcome's kind of failure, or if both have passed, the kind of its first warning."""
+        return self.kind == other.kind and (self.kind is not None or next(iter(other.warnings)) in self.warnings)
+
+
+class Pattern(NamedTuple):
+    """A sequence of steps that brings about a situation which random steps rarely do."""
+
+    steps: Callable[[Random], Iterator[Step]]
+    servers: tuple[int, ...]  # the sizes of clusters to choose from
+    is_sign: Callable[[Any], bool] = lambda situation: True  # of its situation, if the waits do not prove it
+    text: str = ""  # of its situation, in place of the docstring of `steps`
+    is_sign_enough: bool = False  # whether the sign proves the situation even if a step has waited in vain
+
+    def has_reached(self, outcome: Outcome) -> bool:
+        """Return whether a run of the pattern has reached its situation."""
+        return (self.is_sign_enough or not outcome.has_missed_a_state) and any(map(self.is_sign, outcome.situations))
+
+    @property
+    def situation(self) -> str:
+        text = self.text or (self.steps.__doc__ or self.steps.__name__).partition("\n")[0].removesuffix(".")
+        return text if self.text else text[0].lower() + text[1:]
+
+
+class Habits(Protocol):
+    """What a lab has learned of a solution before the first scenario, such as its timers."""
+
+    @property
+    def summary(self) -> str:
+        """A line for the report of a hunt."""
+
+    @property
+    def unchecked(self) -> Sequence[str]:
+        """The rules that do not apply to the solution, with the reasons."""
+
+
+@dataclass(eq=False, kw_only=True)
+class ScenarioTrial(VirtualTrial, ABC):
+    """A trial whose test is a scenario."""
+
+    scenario: Scenario
+    wait_for_calls: bool  # pause before the last check
+
+    @abstractmethod
+    def outcome(self) -> Outcome:
+        """Return what the scenario has executed and brought about, without a verdict."""
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Plan(ABC):
+    """How a lab hunts in one of its parts."""
+
+    part: str
+    config: Mapping[str, int | bool] = field(default_factory=dict)  # more arguments of make_config
+    patterns: Sequence[Pattern] = ()  # a pattern that is listed again gets more scenarios
+    boundaries: Sequence[Pattern] = ()  # patterns for single positions, which are varied less often
+    harm_of: Mapping[str, Pattern] = field(default_factory=dict)  # by rule: shows the harm of breaking it
+
+    @abstractmethod
+    def generate(self, rng: Random) -> Scenario:
+        """Return a scenario of random steps."""
+
+    @abstractmethod
+    def from_pattern(self, rng: Random, pattern: Pattern) -> Scenario:
+        """Return a scenario that follows a pattern."""
+
+    @abstractmethod
+    def vary(self, rng: Random, scenario: Scenario) -> Scenario:
+        """Return a scenario with a few random changes."""
+
+    @abstractmethod
+    def simpler(self, step: Step) -> Iterator[Step]:
+        """Yield steps of other kinds that are easier to read, and may have the same effect."""
+
+    @abstractmethod
+    def probe(self, solutions: Solutions) -> Habits:
+        """Run the solutions once to learn their habits."""
+
+    @abstractmethod
+    def trial(self, habits: Any, **fields: Any) -> ScenarioTrial:
+        """Return a trial with these fields. `habits` is the result of `probe`, or None for a trial that never runs."""
+
+    def as_test(self, scenario: Scenario, lines: list[str], mark: str) -> str:
+        """Return a test file that runs these lines. `mark` contains its marker's arguments, as in "seed=7"."""
+        more = "".join(f", {name}={value}" for name, value in self.config.items())
+        body = [f"        {line}" for part in lines or ["pass"] for line in part.split("\n")]
+        head = [
+            "import pytest",
+            "",
+            "",
+            f'@getattr(pytest.mark, "{self.part}")',
+            f"@pytest.mark.hunt({mark})",
+            f"def {hunt_of(self.part)}(make_config):",
+            f"    with make_config({scenario.servers}{more}) as cfg:",
+        ]
+        return "\n".join([*head, *body, ""])

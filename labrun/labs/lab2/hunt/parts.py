@@ -1,0 +1,55 @@
+"""The plan of the hunt for each part of lab 2.
+
+Parts 2A and 2B have no crashes, because their Rafts save no state. Scenarios have few commands, so that a leader passes
+which decreases nextIndex by one entry at each heartbeat.
+"""
+
+from __future__ import annotations
+
+from labrun.hunt.plan import Pattern
+from labrun.labs.lab2.hunt import habits
+from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
+from labrun.labs.lab2.hunt.patterns import FORGOTTEN_VOTE, PATTERNS
+from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
+
+
+def _patterns_of(part: str) -> list[Pattern]:
+    return [pattern for pattern, parts in PATTERNS if part in parts]
+
+
+_HARM_OF = {"older term": FORGOTTEN_VOTE}
+
+PLANS = {
+    plan.part: plan
+    for plan in (
+        RaftPlan(part="2A", kinds=FAULTS, patterns=_patterns_of("2A")),
+        RaftPlan(
+            part="2B",
+            kinds=FAULTS + COMMANDS,
+            max_burst=4,
+            max_commands=25,
+            probe_steps=habits.WITH_A_COMMAND,
+            patterns=_patterns_of("2B"),
+        ),
+        RaftPlan(
+            part="2C",
+            kinds=FAULTS + COMMANDS + CRASHES,
+            max_burst=4,
+            max_commands=25,
+            probe_steps=habits.WITH_A_COMMAND,
+            patterns=_patterns_of("2C"),
+            harm_of=_HARM_OF,
+        ),
+        RaftPlan(
+            part="2D",
+            config={"snapshot": True},
+            kinds=FAULTS + COMMANDS + CRASHES + ("slow",),
+            max_burst=12,  # the services make a snapshot after every ten commands
+            max_commands=45,
+            probe_steps=habits.WITH_A_SNAPSHOT,
+            patterns=_patterns_of("2D"),
+            boundaries=BOUNDARIES,
+            harm_of=_HARM_OF,
+        ),
+    )
+}

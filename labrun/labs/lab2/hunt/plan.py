@@ -1,0 +1,126 @@
+"""Random scenarios for a Raft, and variants of an interesting one.
+
+Each random scenario omits some kinds of steps (swarm testing). A bug that needs two crashes close together is then
+found by scenarios that consist mostly of crashes. Other scenarios are built around a pattern (patterns.py).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any, ClassVar
+
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import Pattern, Plan, ScenarioTrial
+from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
+from labrun.labs.lab2.hunt.scenario import ScenarioRun
+from labrun.labs.lab2.hunt.trial import RaftScenarioTrial
+from labrun.solution.solutions import Solutions
+
+PROBE_SEED = 1  # the same for each hunt, so that a cached scenario has the same pauses in the next one
+SERVERS = (3, 3, 3, 3, 3, 4, 5, 5, 5, 7)
+PAUSES = (
+    *(Step("wait", pause=ms) for ms in (0, 0, 0, 1, 3, 10)),
+    *(Step("wait", beats=beats) for beats in (0.25, 0.8, 2.5)),
+    *(Step("wait", timeouts=timeouts) for timeouts in (0.4, 0.75, 1.25)),
+)
+FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[Step("await_leader", beats=2)] * 3)
+LOOK_SHARE = 0.3  # in this share of the scenarios, a `look` follows each pause of more than a heartbeat
+MEAN_STEPS, MAX_STEPS = 8, 60
+METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
+WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no commands
+
+FAULTS = (
+    *("wait", "cut", "join", "join_all", "partition", "look", "lossy", "reorder", "calm", "await_leader"),
+    *("cast", "hold_requests", "hold_replies", "stop_holding", "release", "lose"),
+)
+COMMANDS = ("burst", "burst_everywhere", "trickle")
+CRASHES = ("crash", "restart", "bounce")
+
+_NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
+_NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
+"""The kinds of steps that only patterns have. A part has each of them if it has the other kind."""
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class RaftPlan(Plan):
+    """How to hunt in a part whose servers are Rafts."""
+
+    run_class: ClassVar[type[ScenarioRun]] = ScenarioRun
+
+    kinds: tuple[str, ...]  # of random steps
+    max_burst: int = 0  # commands in one step
+    max_commands: int = 0  # in a scenario
+    probe_steps: tuple[Step, ...] = ()  # that make the Raft send the part's kinds of requests
+
+    def generate(self, rng: Random) -> Scenario:
+        kinds = [kind for kind in self.kinds if rng.random() < 0.5] or list(self.kinds)
+        count = min(int(rng.expovariate(1 / MEAN_STEPS)) + 1, MAX_STEPS)
+        steps = [rng.choice(FIRST_STEPS)]
+        looks = rng.random() < LOOK_SHARE
+        for _ in range(count):
+            steps.append(self._random_step(rng, rng.choice(kinds)))
+            if looks and (steps[-1].beats > 1 or steps[-1].timeouts):
+                steps.append(Step("look"))
+        return Scenario(self.part, rng.choice(SERVERS), tuple(steps))
+
+    def _random_step(self, rng: Random, kind: str) -> Step:
+        step = Step(kind, rng.randrange(64), rng.randint(1, self.max_burst or 1)).with_pause_of(rng.choice(PAUSES))
+        if kind not in ("hold_requests", "hold_replies"):
+            return step
+        senders, receivers = _random_roles(rng), _random_roles(rng)
+        return Step(kind, roles=senders, receivers=receivers, method=rng.choice(METHODS)).with_pause_of(step)
+
+    def from_pattern(self, rng: Random, pattern: Pattern) -> Scenario:
+        return Scenario(self.part, rng.choice(pattern.servers), tuple(self._steps_of(rng, pattern)))
+
+    def _steps_of(self, rng: Random, pattern: Pattern) -> Iterator[Step]:
+        """Draw the steps of a pattern. Steps that the part does not have are replaced by pauses."""
+        for step in (Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("cast"), *pattern.steps(rng)):
+            if _NEEDS.get(step.kind, step.kind) in self.kinds:
+                yield step
+            else:
+                yield WAIT.with_pause_of(step)._replace(beats=step.beats + (WAIT_BEATS if step.awaits_a_state else 0))
+
+    def vary(self, rng: Random, scenario: Scenario) -> Scenario:
+        """Make one to three changes: another step or pause, a step less, or a pattern at the end."""
+        steps = list(scenario.steps)
+        for _ in range(rng.randint(1, 3)):
+            change, place = rng.choice(["add", "add", "add", "pause", "remove", "pattern"]), rng.randint(0, len(steps))
+            if change == "pattern":
+                steps += self._steps_of(rng, rng.choice(self.patterns))
+            elif change == "add" or place == len(steps):
+                steps.insert(place, self._random_step(rng, rng.choice(self.kinds)))
+            elif change == "pause":
+                steps[place] = steps[place].with_pause_of(rng.choice(PAUSES))
+            else:
+                del steps[place]
+        return replace(scenario, steps=tuple(steps[:MAX_STEPS]))
+
+    def simpler(self, step: Step) -> Iterator[Step]:
+        if step.kind in ("burst_everywhere", "trickle"):
+            yield step._replace(kind="burst")
+        if step.kind == "partition" and not step.roles:
+            yield step._replace(kind="cut", target=0)
+
+    def probe(self, solutions: Solutions) -> Habits:
+        """Measure the Raft's timers and names. The scenarios will find a failure of the probe again."""
+        scenario = probe_for(self.part, self.probe_steps)
+        trial = Target(solutions, self.part).trial(scenario, PROBE_SEED, SLOWEST, keep_journal=True)
+        with contextlib.suppress(Exception):
+            trial.run()
+        if trial.journal is None or trial.rules is None:
+            return Habits()
+        return replace(measure(trial.journal.events), unchecked=trial.rules.monitor.unchecked)
+
+    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioTrial:
+        new_run = functools.partial(self.run_class, config=self.config, max_commands=self.max_commands)
+        return RaftScenarioTrial(**fields, habits=habits or Habits(), new_run=new_run)
+
+
+def _random_roles(rng: Random) -> int:
+    return rng.choice([EVERY_ROLE, EVERY_ROLE, 1, 2, 4, rng.randint(1, EVERY_ROLE)])

@@ -1,0 +1,53 @@
+"""Connect a scenario to the trial in which it runs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from labrun.hunt.plan import Outcome, ScenarioTrial
+from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.scenario import ScenarioRun
+from labrun.labs.lab2.hunt.situations import Situations
+from labrun.labs.lab2.model.message_fields import Vocabulary
+from labrun.trials.trial_run import LabTest
+from labsim import World
+from labwatch import Journal
+from raft.config import Config
+
+__tracebackhide__ = True
+
+
+@dataclass(eq=False, kw_only=True)
+class RaftScenarioTrial(ScenarioTrial):
+    """A scenario on a cluster of Rafts."""
+
+    habits: Habits
+    new_run: Callable[..., ScenarioRun]
+    scenario_run: ScenarioRun | None = field(default=None, init=False)
+    situations: Situations = field(init=False)
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.situations = Situations(Vocabulary(self.habits.recognised))
+
+    def _start_journal(self, world: World) -> Journal | None:
+        journal = super()._start_journal(world)
+        assert journal is not None
+        journal.listen(self.situations.see, self.situations.view.kinds)
+        return journal
+
+    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
+        assert self.rules is not None
+        self.scenario_run = self.new_run(
+            self.scenario, self.habits, self.rules, self.situations, wait_for_calls=self.wait_for_calls
+        )
+        return self.scenario_run.run
+
+    def outcome(self) -> Outcome:
+        outcome = Outcome(self.scenario, self.seed, self.wait_for_calls, situations=list(self.situations.seen))
+        if run := self.scenario_run:
+            outcome.scenario = replace(self.scenario, steps=tuple(run.steps))
+            outcome.lines, outcome.steps, outcome.timed_steps = run.lines, run.step_lines, tuple(run.timed_steps)
+            outcome.has_missed_a_state, outcome.has_reached_check = run.has_missed_a_state, run.checking
+        return outcome

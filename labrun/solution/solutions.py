@@ -1,0 +1,58 @@
+"""The solutions that one trial runs: one for each piece of its lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from labrun.labs import LABS
+from labrun.labs.record import Lab, Piece
+from labrun.solution.locate import Solution, find
+
+
+@dataclass(frozen=True)
+class Solutions:
+    """A lab with a solution for each of its pieces, in their order."""
+
+    lab: Lab
+    pieces: tuple[Solution, ...]
+
+    @classmethod
+    def of(cls, *solutions: Solution) -> Solutions:
+        """Combine solutions for the lab of this project that has exactly their pieces."""
+        pieces = tuple(solution.piece for solution in solutions)
+        return cls(next(lab for lab in LABS if lab.pieces == pieces), solutions)
+
+    def __iter__(self) -> Iterator[Solution]:
+        return iter(self.pieces)
+
+    @property
+    def base(self) -> Solution:
+        """The piece on which the others build."""
+        return self.pieces[0]
+
+    @property
+    def folders(self) -> list[Path]:
+        """The folders with the solutions' own modules."""
+        return [folder for solution in self for folder in (solution.root, *solution.folders)]
+
+    def owns(self, path: str) -> bool:
+        """Whether a file belongs to one of the solutions."""
+        return any(solution.owns(path) for solution in self)
+
+    def is_reference(self, solution: Solution) -> bool:
+        """Whether a solution has the place of the lab's own. In a handout, the student's solution has it."""
+        return solution.file == self.lab.home / solution.piece.main_file
+
+    def with_references(self, *, but: Piece) -> Solutions:
+        """Replace all solutions but one by the lab's own. Raises SolutionError if one is missing."""
+        pieces = [s if s.piece == but else find(s.piece.default, self.lab.home, s.piece) for s in self]
+        return replace(self, pieces=tuple(pieces))
+
+    def makers(self, load: Callable[[Solution], ModuleType]) -> dict[str, Callable[..., Any]]:
+        """Execute the solutions with `load`, and return their entry points by role."""
+        modules = [(load(solution), solution.piece) for solution in self]
+        return {entry.role: getattr(module, entry.name) for module, piece in modules for entry in piece.entry_points}
