@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 
 from kvraft.config import Client, Config, electionTimeout, element
-from labrpc.harness.differences import around_difference
+from raft._harness.differences import around_difference
 
 __all__ = ["GenericTest", "SpeedTest", "checkClntAppends", "element", "use_random_keys"]
 

@@ -10,44 +10,39 @@ A lab test uses one Config:
         cfg.end()                                # prints the lab's result line
                                                  # leaving the block cleans up, also after a failure
 
-`make_config` is a method of Trial, which knows the solution, the seed and where output goes. After the test,
-`Trial.figures` has the numbers of the result line, and `Trial.events` is a log of the methods that the test called.
+This module has the checks that know Raft. Config inherits the methods that start, crash and connect servers from
+labrpc/harness/group.py, and `begin`, `end` and the modes of the network from labrpc/harness/config.py. The latter says
+how a test fails. A wrong message on applyCh fails a test like an exception in a thread: at the next method of Config.
 
-A test fails in these ways:
-
-- A check that does not hold raises LabFailure. Its message has the lab's own words, then the facts and the time.
-- An exception in a thread of the solution, which would end a Go test, is stored. The next method of Config raises it,
-  and a method that is waiting stops waiting. The same applies to wrong messages on applyCh.
-- `end` and clean-up fail a test that has taken more than 120 s.
-- Clean-up fails the test if a Kill has not returned after 10 s, and names the line where it hangs.
-
-Other calls of the solution that never return, such as GetState, are noticed by the code that runs the trial
-(labrun.watchers.hang_watchdog, labsim).
-
-Config's base classes in raft/_harness make and end the servers (cluster.py), and keep the log (supervisor.py).
-
-All random choices of the harness come from `random.Random(f"{seed}:network")` and `random.Random(f"{seed}:config")`.
-Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name contains ms.
+Times are in seconds, unless a name contains ms.
 """
 
 from __future__ import annotations
 
+import functools
+import threading
 import time
-import types
-from collections.abc import Collection
-from typing import Any, Self
+from collections.abc import Callable
+from typing import Any, Self, cast
 
+import labrpc
+from labrpc.harness import config as shared
 from labrpc.harness.check_events import Check
-from labrpc.harness.differences import describe_command, describe_commands
+from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE
+from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
+from labrpc.harness.instance import Instance, Proxy
 from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import Observer
-from labrpc.harness.trial import BaseTrial, Figures
+from labrpc.harness.persister import Persister
+from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
+from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import counted, short_repr
-from raft._harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, Cluster
-from raft._harness.observed_raft import check_methods
-from raft._harness.services import equal
-from raft.api import ApplyMsg, Raft
+from raft._harness.differences import describe_command, describe_commands
+from raft._harness.observed_raft import ObservedRaft, check_methods
+from raft._harness.services import Services, equal
+from raft._harness.without_kill import RaftWithoutKill
+from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft
 
 __all__ = [
     "KILL_PATIENCE", "LEAK_LIMIT", "LEAK_PATIENCE", "TIME_LIMIT", "ApplyMsg", "Config", "Figures", "LabFailure",
@@ -62,161 +57,58 @@ RaftElectionTimeout = 1.0
 SnapShotInterval = 10
 """In part 2D, services make a snapshot at indices 9, 19, 29 and so on."""
 
-TIME_LIMIT = 120.0  # s for one test
 
+class Trial(shared.Trial):
+    """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
 
-class Trial(BaseTrial):
-    """One run of one lab test."""
+    make: MakeRaft = maker_attribute("raft")
+
+    def __init__(
+        self,
+        make: MakeRaft,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        host: Host | None = None,
+    ) -> None:
+        super().__init__({"raft": make}, seed, out, observer, host)
+
+    @classmethod
+    def of(
+        cls,
+        makers: Makers,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        *,
+        virtual: bool = False,
+        host: Host | None = None,
+    ) -> Self:
+        return cls(makers["raft"], seed, out, observer, host)
 
     def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
         """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
         return Config(self, n, unreliable, snapshot)
 
 
-class Config(Cluster):
-    """A cluster of servers.
+class Config(shared.Config):
+    """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure.
 
-    Its methods have the lab's names, and each can raise LabFailure, as the module's docstring says. kvraft.config has a
-    subclass for the servers of lab 3. Config inherits `sleep`, `seconds`, `fail`, `check`, `print` and `randstring`.
+    kvraft.config has a subclass for the servers of lab 3.
     """
 
-    _long_delays = True  # whether a Call to an unreachable server can take seconds
+    _long_delays = True
+    _callers = (*shared.Config._callers, __name__, "raft._harness.observed_raft", "raft._harness.services")
 
     def __init__(self, trial: Trial, n: int, unreliable: bool, snapshot: bool) -> None:
-        super().__init__(trial, n, SnapShotInterval if snapshot else None)
-        self._passed = False  # whether the test reached `end` in time
-        self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
-        self._observer.began_trial(n)
-        trial.clean_up = lambda e: self.cleanup()
-        try:
-            self.setunreliable(unreliable)
-            self.net.LongDelays(self._long_delays)
-            for i in range(n):
-                self.start1(i)
-            for i in range(n):
-                self.connect(i)
-        except BaseException:
-            self.cleanup()
-            raise
+        self._snapshot_interval = SnapShotInterval if snapshot else None
+        super().__init__(trial, n, unreliable)
 
-    def __enter__(self) -> Self:
-        self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, e: BaseException | None, tb: types.TracebackType | None
-    ) -> None:
-        if self._is_abandoned():
-            return
-        if e is not None:
-            self._note_end(e)
-        self.cleanup()
-        if e is None:
-            self.check()
-            if not self._passed:
-                self.checkTimeout()
-
-    def __repr__(self) -> str:
-        return f"<Config of {self.n} servers, connected {self.connected}, at {self.seconds():.2f} s>"
-
-    # --- beginning and end ---
-
-    def begin(self, description: str) -> None:
-        """Print the first line of a test, and start its figures."""
-        self.print(f"{description} ...")
-        self._note(f"begin {description}")
-        self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self.maxIndex)
-
-    def end(self) -> None:
-        """Print the lab's result line, unless a failure in the background or the time limit ends the test here."""
-        self.check()
-        self.checkTimeout()
-        self._passed = True
-        figures = self._take_figures()
-        self._note(f"end {figures}")
-        self.print(f"  ... Passed --  {figures}")
-
-    def checkTimeout(self) -> None:
-        """Fail the test if it has taken more than 120 s."""
-        if self.seconds() > TIME_LIMIT:
-            self.fail("test took longer than 120 seconds", kind="no progress")
-
-    def checkFinished(self) -> bool:
-        """Return whether clean-up has begun. Then helper threads of a test should end."""
-        return self._finished
-
-    def cleanup(self) -> None:
-        """Kill all Rafts, end the network, and end the test's threads. Failures are kept, not raised."""
-        if self._finished or self._is_abandoned():
-            return
-        self._finished = True
-        self._observer.ended_trial()
-        self._take_figures()
-        self._end_all()
-
-    # --- servers and the network ---
-
-    def start1(self, i: int) -> None:
-        """Start server i with its saved state, without connecting it. If it runs, crash it first."""
-        self.crash1(i)
-        self._start_server(i)
-        self._note(f"start {i}", "start", i)
-
-    def crash1(self, i: int) -> None:
-        """Crash server i. What it has saved until now survives."""
-        if self.rafts[i]:
-            self._observer.crashed(i)
-        self._cut(i)
-        # Remove the server before its state is copied. Otherwise a handler could save something afterwards, and reply.
-        self.net.DeleteServer(i)
-        with self._mu:
-            saved = self._saved[i]
-            if saved:
-                self._saved[i] = saved.Copy()  # the old instance keeps the old persister, which is not read again
-            rf = self.rafts[i]
-        if rf:
-            self._note(f"crash {i}", "crash", i)
-            self._stop_server(i, rf)
-            self.check()
-        with self._mu:
-            self.rafts[i] = None
-
-    def connect(self, i: int) -> None:
-        """Connect server i with all connected servers, and with itself."""
-        self._note(f"connect {i}", "connect", i)
-        self._observer.connected(i, True)
-        self.connected[i] = True
-        for j in range(self.n):
-            if self.connected[j]:
-                self._enable(i, j, True)
-                self._enable(j, i, True)
-
-    def disconnect(self, i: int) -> None:
-        """Disconnect server i from all servers."""
-        self._note(f"disconnect {i}", "disconnect", i)
-        self._observer.connected(i, False)
-        self._cut(i)
-
-    def partition(self, one: Collection[int], other: Collection[int]) -> None:
-        """Connect the servers within each of two groups, but not across them. `connect` removes the partition."""
-        self._note(f"partition {sorted(one)} from {sorted(other)}")
-        if partitioned := getattr(self._observer, "partitioned", None):  # older observers do not have the method
-            partitioned(sorted(one), sorted(other))
-        for side in (one, other):
-            for i in side:
-                self._observer.connected(i, True)
-                self.connected[i] = True
-        for i in {*one, *other}:
-            for j in {*one, *other}:
-                self._enable(i, j, (i in one) == (j in one))
-
-    def setunreliable(self, unrel: bool) -> None:
-        """Set whether the network delays and drops messages."""
-        self.net.Reliable(not unrel)
-
-    def setlongreordering(self, longrel: bool) -> None:
-        """Set whether the network holds back replies, so that others overtake them."""
-        self.net.LongReordering(longrel)
+    def _prepare(self) -> None:
+        self.rafts: list[Raft | None] = self._proxies  # None while a server is down
+        self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
+        self._services.pause = self.delays.pause_service
+        self._channels: list[ApplyCh] = []
 
     # --- checks ---
 
@@ -392,6 +284,56 @@ class Config(Cluster):
     def _applied_facts(self, index: int) -> str:
         return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"
 
+    # --- making and calling Rafts ---
+
+    def _make_server(
+        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
+    ) -> list[labrpc.Service]:
+        """Let the solution make server i, and start the service that uses it. Return its RPC handlers."""
+        applied, error = self._services.restart(i, persister.ReadSnapshot())
+        if error:
+            self.fail(error)
+        applyCh = ApplyCh()
+        self._channels.append(applyCh)
+        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
+        service = self._trial.host.service(made)
+        check_methods(made)
+        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
+            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
+            made = RaftWithoutKill(made, crasher, applyCh)
+        rf = self._keep_raft(i, instance, made)
+        threading.Thread(
+            target=self._services.run,
+            args=(i, instance.incarnation, applied, applyCh, rf),
+            name=f"applier of server {i}",
+            daemon=True,
+        ).start()
+        return [service]
+
+    def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
+        """Let the test use a Raft, and the observer follow it."""
+        instance.made = rf
+        observed = ObservedRaft(cast(Raft, Proxy(instance, self._call)), i, instance.incarnation, self._observer)
+        self._keep(i, instance, observed)
+        return cast(Raft, observed)
+
+    def _call(self, instance: Instance, name: str, method: functools.partial[Any]) -> Any:
+        """Call a method of a Raft, which must return soon in any thread.
+
+        After Kill, a call of the service may wait for a thread that has ended. No test waits for such a call.
+        """
+        if name in ("Snapshot", "CondInstallSnapshot"):
+            return self._trial.open_calls.run(name, method, lambda: not instance.is_killed)
+        return self._trial.open_calls.run(name, method)
+
+    def _apply_failed(self, error: str, facts: str) -> None:
+        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        for channel in self._channels:
+            channel.close()
+
     # --- counting ---
 
     @property
@@ -399,30 +341,9 @@ class Config(Cluster):
         """The highest index that any server has applied."""
         return self._services.max_index
 
-    def rpcCount(self, server: int) -> int:
-        """Return how many requests have reached the server since its last start."""
-        return self.net.GetCount(server)
-
-    def rpcTotal(self) -> int:
-        """Return how many RPCs were sent, including those to unreachable servers."""
-        return self.net.GetTotalCount()
-
-    def bytesTotal(self) -> int:
-        """Return the total size of all args and delivered replies, in bytes."""
-        return self.net.GetTotalBytes()
+    def _count_commands(self) -> int:
+        return self.maxIndex
 
     def LogSize(self) -> int:
         """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""
         return max(saved.RaftStateSize() for saved in self._saved if saved)
-
-    def _take_figures(self, kind: type[Figures] = Figures) -> Figures:
-        t, rpcs, nbytes, index = self._at_begin or (self._t0, 0, 0, 0)
-        figures = kind(
-            seconds=time.monotonic() - t,
-            servers=self.n,
-            rpcs=self.rpcTotal() - rpcs,
-            bytes=self.bytesTotal() - nbytes,
-            commands=self.maxIndex - index,
-        )
-        self._trial.figures = self._trial.figures or figures
-        return figures

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from labrpc import ClientEnd
-from labrpc.harness.without_kill import RaftWithoutKill, has_kill
+from labrpc.harness.without_kill import Crasher, has_kill
 from raft._harness.observed_raft import as_apply_msg
+from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft
 from raft.persister import Persister
 
@@ -72,13 +73,15 @@ class RaftMaker:
         self._observed: ObservedRaft | None = None
         self.channel = ApplyCh()  # the server's applyCh
         self.without_kill: RaftWithoutKill | None = None  # the Raft, if it has no Kill
+        self.crasher: Crasher | None = None  # of that Raft
 
     def __call__(self, peers: Sequence[ClientEnd], me: int, persister: Persister, applyCh: ApplyCh) -> Any:
         self.channel = applyCh
         channel = _ObservedChannel(applyCh, self._instance, self._observer)
         rf = self._made = self._make(peers, me, persister, channel)
         if not has_kill(rf):
-            self.without_kill = RaftWithoutKill(rf, peers, persister, channel)
+            self.crasher = Crasher(rf, peers, persister, channel)
+            self.without_kill = RaftWithoutKill(rf, self.crasher, channel)
         self._observed = ObservedRaft(self.without_kill or rf, self._instance, self._observer)
         return self._observed
 

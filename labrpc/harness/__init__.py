@@ -1,1 +1,34 @@
-"""The harness that all labs share. It knows no protocol."""
+"""The harness that all labs share. It knows no protocol.
+
+A test gets a `Config` (config.py) from `make_config`. Its servers are a `Group` (group.py), and a solution saves its
+state with a `Persister` (persister.py). The names below are public; the modules are internal.
+"""
+
+import importlib
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from labrpc.harness.config import Config, Trial
+    from labrpc.harness.failures import LabFailure
+    from labrpc.harness.group import Group
+    from labrpc.harness.observer import Observer
+    from labrpc.harness.persister import Persister
+
+__all__ = ["Config", "Group", "LabFailure", "Observer", "Persister", "Trial"]
+
+_MODULES = {
+    "Config": "config",
+    "Group": "group",
+    "LabFailure": "failures",
+    "Observer": "observer",
+    "Persister": "persister",
+    "Trial": "config",
+}
+
+if not TYPE_CHECKING:  # mypy would accept any name
+
+    def __getattr__(name: str) -> object:
+        """Import a module at the first use of its name, because a server process needs only a few modules."""
+        if name not in _MODULES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(f"{__name__}.{_MODULES[name]}"), name)

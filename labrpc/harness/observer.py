@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal, Protocol
+from collections.abc import Hashable
+from typing import Any, Literal, Protocol, cast
 
 import labrpc
+
+__tracebackhide__ = True
 
 CheckStep = Literal["began", "retry", "passed", "failed", "ended"]
 
@@ -15,16 +18,25 @@ class Observer(labrpc.Observer, Protocol):
     As with labrpc.Observer, the thread in which the event happens calls the method. The method must return quickly and
     must not call the harness or the solution. `incarnation` counts the starts of a server, from 1. An instance that has
     crashed can still run for a while, and its events are reported, too.
+
+    A server has one number in a trial: the first group counts from 0, and each further group continues. Clients have
+    the numbers -1, -2 and so on. An observer without `made_end` learns only of the first group and the Calls within it.
     """
 
     def began_trial(self, servers: int) -> None:
-        """The harness is about to start this many servers."""
+        """The harness is about to start the first group, with this many servers."""
+
+    def added_group(self, servers: range) -> None:
+        """The harness is about to start a further group, whose servers have these numbers."""
 
     def ended_trial(self) -> None:
         """Clean-up begins. All later events come from servers that are being killed."""
 
     def started(self, server: int, incarnation: int, endnames: list[str]) -> None:
-        """The harness is about to call Make. `endnames[j]` is the name of the client end for server j."""
+        """The harness is about to call Make. `endnames[j]` is the name of the client end for server j of its group."""
+
+    def made_end(self, endname: str, sender: int, incarnation: int, receiver: int) -> None:
+        """The harness has made an end for a client, or for a server in addition to those of `started`."""
 
     def crashed(self, server: int) -> None:
         """The harness is about to disconnect the server and to copy its saved state."""
@@ -33,7 +45,7 @@ class Observer(labrpc.Observer, Protocol):
         """The harness is about to connect the server, or to disconnect it."""
 
     def partitioned(self, one: list[int], other: list[int]) -> None:
-        """The harness is about to connect the servers within each of two groups, but not across them."""
+        """The harness is about to connect the servers within each of two sides, but not across them."""
 
     def saved(self, server: int, incarnation: int, state: bytes, snapshot: bytes) -> None:
         """The server saved its state, its snapshot or both. These are the current contents of its persister."""
@@ -74,3 +86,57 @@ class Observer(labrpc.Observer, Protocol):
 
 class NoObserver(Observer):
     """Ignores all events."""
+
+
+def complete(observer: Observer | None) -> Observer:
+    """Return an observer that has all methods, given none or one that was written for an earlier release."""
+    if observer is None:
+        return NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+    made_end = getattr(type(observer), "made_end", None)
+    if made_end is None or made_end.__module__ == __name__:  # missing, or only inherited from the protocol
+        return cast(Observer, _FirstGroupOnly(observer))
+    return observer
+
+
+class _FirstGroupOnly:
+    """Passes on the events of the first group, and those of the whole trial."""
+
+    def __init__(self, observer: Observer) -> None:
+        self._observer = observer
+        self._servers = range(0)
+        self._ends: set[Hashable] = set()  # the names of the ends between these servers
+
+    def began_trial(self, servers: int) -> None:
+        self._servers = range(servers)
+        self._observer.began_trial(servers)
+
+    def added_group(self, servers: range) -> None:
+        pass
+
+    def started(self, server: int, incarnation: int, endnames: list[str]) -> None:
+        if server in self._servers:
+            self._ends.update(endnames)
+            self._observer.started(server, incarnation, endnames)
+
+    def made_end(self, endname: str, sender: int, incarnation: int, receiver: int) -> None:
+        pass
+
+    def partitioned(self, one: list[int], other: list[int]) -> None:
+        if hasattr(self._observer, "partitioned") and {*one, *other}.issubset(self._servers):
+            self._observer.partitioned(one, other)
+
+    def __getattr__(self, name: str) -> Any:
+        method = getattr(self._observer, name)
+
+        def on_call(request: labrpc.Request, *args: Any) -> None:
+            if request.endname in self._ends:
+                method(request, *args)
+
+        def on_server(server: int, *args: Any) -> None:
+            if server in self._servers:
+                method(server, *args)
+
+        if name in vars(labrpc.Observer) and name != "network":
+            setattr(self, name, on_call)  # for the next event
+            return on_call
+        return on_server if name in ("crashed", "connected", "saved") else method

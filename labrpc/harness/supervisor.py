@@ -11,23 +11,20 @@ from typing import NoReturn
 from labrpc.harness.check_events import Checks
 from labrpc.harness.failures import FailureKind, LabFailure
 from labrpc.harness.leaks import Crashed
-from labrpc.harness.observer import NoObserver
-from labrpc.harness.steps import Step, StepKind
+from labrpc.harness.observer import complete
 from labrpc.harness.threads import describe_exception, innermost_line, server_at
-from labrpc.harness.trial import BaseTrial
+from labrpc.harness.trial import BaseTrial, Step, StepKind
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 LONG_PAUSE = 0.5  # s from which the observer learns of a pause of the test
 
-CALLERS = (
-    "raft.config", "raft._harness.cluster", "raft._harness.observed_raft", "raft._harness.services", "kvraft.config",
-)  # fmt: skip
-"""The modules that call the solution's methods."""
-
 
 class Supervisor:
-    """The base of raft.config.Config that knows no servers. It is threading.excepthook until clean-up."""
+    """The base of Config that knows no servers. It is threading.excepthook until clean-up."""
+
+    _callers: tuple[str, ...] = ("labrpc.harness.group", "labrpc.harness.instance")
+    """The modules that call the solution's methods."""
 
     def __init__(self, trial: BaseTrial) -> None:
         self._trial = trial
@@ -37,7 +34,8 @@ class Supervisor:
         self._reported: BaseException | None = None  # the last failure that the observer was told of
         self._excepthook_before = threading.excepthook
         threading.excepthook = self._thread_died
-        self._observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+        self._test_thread = threading.get_ident()
+        self._observer = complete(trial.observer)
         self._checks = Checks(trial.observer)
 
     def seconds(self) -> float:
@@ -90,9 +88,6 @@ class Supervisor:
         self._report(failure, background=True)
         self._trial.fail_later(failure)
 
-    def _apply_failed(self, error: str, facts: str) -> None:
-        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
-
     def _thread_died(self, args: threading.ExceptHookArgs) -> None:
         """Handle an exception that ended a thread. This is threading.excepthook until clean-up."""
         thread, e = args.thread, args.exc_value
@@ -105,14 +100,14 @@ class Supervisor:
         if isinstance(e, SystemExit):
             # As always in Python, it ends only its thread. A method that the harness calls must not do this.
             modules = {frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(args.exc_traceback)}
-            if not modules.isdisjoint(CALLERS) and not self._finished and self._trial.failure is None:
+            if not modules.isdisjoint(self._callers) and not self._finished and self._trial.failure is None:
                 error = f"thread {name!r} called sys.exit({e.code!r}), which ends the whole program in the lab"
                 self._fail_later(LabFailure(error, innermost_line(args.exc_traceback), cause="exit"))
         elif isinstance(e, LabFailure):
             self._fail_later(e)
         elif e is not None and (self._trial.failure is None or self._trial.failure.__cause__ is not e):
             what, where = describe_exception(e), innermost_line(args.exc_traceback)
-            self._observer.died(_server_of(args.exc_traceback), name, what, where)
+            self._observer.died(self._server_of(args.exc_traceback), name, what, where)
             failure = LabFailure(
                 f"thread {name!r} died: {what}",
                 f"{where}, at {self.seconds():.2f} s",
@@ -125,8 +120,7 @@ class Supervisor:
         """Return the running threads that were started during this test."""
         return [t for t in threading.enumerate() if t not in self._threads_before]
 
-
-def _server_of(tb: types.TracebackType | None) -> int | None:
-    """Return the server in whose code an exception was raised, or None if it is unknown."""
-    frames = [frame for frame, _ in traceback.walk_tb(tb)]
-    return server_at(frames[-1]) if frames else None
+    def _server_of(self, tb: types.TracebackType | None) -> int | None:
+        """Return the server in whose code an exception was raised, or None if it is unknown."""
+        frames = [frame for frame, _ in traceback.walk_tb(tb)]
+        return server_at(frames[-1]) if frames else None

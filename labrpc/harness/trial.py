@@ -2,20 +2,46 @@
 
 from __future__ import annotations
 
-import random
+import functools
 import threading
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol, Self
 
 import labrpc
 from labrpc.harness.failures import LabFailure
+from labrpc.harness.instance import Instance, OpenCalls
 from labrpc.harness.observer import Observer
-from labrpc.harness.steps import Step
 from labrpc.harness.thread_report import describe_thread, list_threads
 from labrpc.harness.threads import SelfDeadlock, Stacks, ThreadFacts
+from labrpc.harness.wording import MAX_TEXT
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+Makers = Mapping[str, Callable[..., Any]]
+"""The functions of a solution that make servers and clients, by their roles."""
+
+StepKind = Literal["", "start", "crash", "connect", "disconnect", "agreement", "hold", "failure", "end", "thread"]
+"""After a step of the kind "end", each of the kind "thread" describes where threads of the solution are."""
+
+
+class Step(str):
+    """A line of a trial's log, such as "   1.204 s  disconnect 2", with the facts that a report needs to shorten it.
+
+    `server` is the one that was started, crashed, connected or disconnected.
+    """
+
+    seconds: float
+    kind: StepKind
+    server: int | None
+
+    def __new__(cls, seconds: float, text: str, kind: StepKind = "", server: int | None = None) -> Self:
+        step = super().__new__(cls, f"{seconds:8.3f} s  {text[:MAX_TEXT]}")
+        step.seconds, step.kind, step.server = seconds, kind, server
+        return step
+
+    def __reduce__(self) -> tuple[type[str], tuple[str]]:
+        return str, (str(self),)  # a copy has only the text
 
 
 @dataclass
@@ -36,25 +62,28 @@ class Host(Protocol):
     """The place where the servers of a trial run."""
 
     def prepare(self, n: int) -> None:
-        """Prepare for n servers. The test's time begins afterwards."""
+        """Prepare for the n servers of the first group. The test's time begins afterwards."""
 
-    def service(self, rf: Any) -> Any:
-        """Return the RPC handlers of a Raft that Make returned, as a labrpc.Service or a proxy of one."""
+    def create(self, role: str, number: int, *args: Any) -> Any:
+        """Call the solution's function for a role, for the server or client with this number in the trial."""
 
-    def crash(self, rf: Any) -> bool:
-        """Stop a Raft without calling Kill, if this is possible. Return False if Kill must be called."""
+    def service(self, made: Any) -> Any:
+        """Return the RPC handlers of an object that the solution has made, as a labrpc.Service or a proxy of one."""
+
+    def crash(self, made: Any) -> bool:
+        """Stop a server without calling Kill, if this is possible. Return False if Kill must be called."""
 
     def places(self, threads: Collection[threading.Thread]) -> list[str]:
         """Describe where the solution's threads are, for the log of a failure. `threads` run in this process."""
 
     def close(self) -> None:
-        """End what Make has started. Clean-up calls this after the Kills and the end of the network."""
+        """End what the solution has started. Clean-up calls this after the Kills and the end of the network."""
 
 
 class BaseTrial:
-    """The state of one run of one lab test. raft.config.Trial adds `make_config`.
+    """The state of one run of one lab test. labrpc.harness.Trial adds `make_config`.
 
-    make       the solution's Make
+    makers     the solution's functions, by their roles
     seed       a string on which all random choices of the harness depend
     out        called with each line that the lab prints, without its newline
     observer   informed of all events of the trial, if given
@@ -64,13 +93,13 @@ class BaseTrial:
 
     def __init__(
         self,
-        make: Callable[..., Any],
+        makers: Makers,
         seed: str,
         out: Callable[[str], None],
         observer: Observer | None = None,
         host: Host | None = None,
     ) -> None:
-        self.make = make
+        self.makers = dict(makers)
         self.seed = seed
         self.out = out
         self.observer = observer
@@ -82,7 +111,7 @@ class BaseTrial:
         self.self_deadlocks: list[SelfDeadlock] = []  # in the solution, at the time when the test failed
         self.failure: LabFailure | None = None  # the first failure that was found in the background
         self.failed = threading.Event()
-        self.wrap_raft: Callable[[Any], Any] = lambda rf: rf  # applied to each Raft that the test may call
+        self.open_calls = OpenCalls()  # of the harness and the test into the solution
         self.abandoned: threading.Thread | None = None  # the test's thread, if another one cleans up in its place
         self.clean_up: Callable[[BaseException], None] = lambda e: None  # does what the exception would do there
 
@@ -101,9 +130,9 @@ class BaseTrial:
         self.events += [Step(seconds, end, "end"), *(Step(seconds, line, "thread") for line in threads)]
         return [f"{end}; its threads are", *threads]
 
-    def network(self, rng: random.Random) -> labrpc.Network:
-        """Return the network for the servers."""
-        return labrpc.MakeNetwork(rng, self.observer)
+    def make_instance(self, name: str, role: str, instance: Instance, *args: Any) -> Any:
+        """Let the host call the solution's function for a role, and return the result. `name` is for messages."""
+        return self.open_calls.run(name, functools.partial(self.host.create, role, instance.number, *args))
 
     def evidence(self) -> dict[str, Any]:
         """Return additional fields for the header of the trial's journal."""
@@ -114,10 +143,13 @@ class BaseTrial:
     def prepare(self, n: int) -> None:
         pass
 
-    def service(self, rf: Any) -> labrpc.Service:
-        return labrpc.MakeService(rf)
+    def create(self, role: str, number: int, *args: Any) -> Any:
+        return self.makers[role](*args)
 
-    def crash(self, rf: Any) -> bool:
+    def service(self, made: Any) -> labrpc.Service:
+        return labrpc.MakeService(made)
+
+    def crash(self, made: Any) -> bool:
         return False
 
     def places(self, threads: Collection[threading.Thread]) -> list[str]:
@@ -127,3 +159,8 @@ class BaseTrial:
 
     def close(self) -> None:
         pass
+
+
+def maker_attribute(role: str) -> Any:
+    """Return a property for one of a trial's makers."""
+    return property(lambda trial: trial.makers[role], lambda trial, maker: trial.makers.update({role: maker}))

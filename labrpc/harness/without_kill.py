@@ -1,22 +1,21 @@
-"""Crash a Raft that has no Kill.
+"""Crash a server that has no Kill, or a client.
 
-The course's current pages have no Kill, because their tester ends a server's process. Where all servers share one
-process, the harness ends the Raft's threads instead. It cannot interrupt them safely while the test goes on, so each
-thread ends itself: after the crash, these steps raise `Crashed` in the thread that takes them:
+Where all servers share one process, the harness ends the server's threads instead. It cannot interrupt them safely
+while the test goes on, so each thread ends itself: after the crash, these steps raise `Crashed` in the thread that
+takes them:
 
-- reading an attribute of the Raft, or of an attribute that has kept an argument of Make;
+- reading an attribute of the server, or of an attribute that has kept an argument of Make;
 - a Call, and a save;
-- waiting for a Condition, an Event or a Queue in a method of the Raft.
+- waiting for a Condition, an Event or a Queue in a method of the server.
 
-A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards. applyCh drops all further messages.
-Threads that take none of these steps are ended in clean-up (labrpc.harness.leaks).
+A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards. Threads that take none of these steps
+are ended in clean-up (labrpc.harness.leaks).
 """
 
 from __future__ import annotations
 
 import collections
 import contextlib
-import functools
 import threading
 from collections.abc import Sequence
 from typing import Any, NoReturn
@@ -29,101 +28,41 @@ __tracebackhide__ = True
 MAX_CAUGHT = 1000  # how often a thread may catch Crashed. Then it waits for ever, so that it uses no processor time.
 
 
-def has_kill(rf: object) -> bool:
-    return callable(getattr(rf, "Kill", None))
+def has_kill(server: object) -> bool:
+    return callable(getattr(server, "Kill", None))
 
 
-class RaftWithoutKill:
-    """Adds Kill to a solution's Raft. All other attributes are read and set on the solution's object.
-
-    After Kill, the methods answer as a server that does not lead. Calls that began before Kill return first, and then
-    the Raft crashes: a thread that ends may leave a lock held, for which such a call would wait for ever.
-    """
-
-    def __init__(self, rf: Any, peers: Sequence[Any], persister: Persister, applyCh: Any) -> None:
-        vars(self).update(_rf=rf, _instance=_Instance(rf, peers, persister, applyCh))
-
-    def __getattr__(self, name: str) -> Any:
-        if name in ("CondInstallSnapshot", "PersistBytes", "Snapshot") and hasattr(type(self._rf), name):
-            return functools.partial(self._call, name, 0 if name == "PersistBytes" else None)
-        if self._instance.killed and not hasattr(type(self._rf), name):
-            return object.__getattribute__(self._rf, name)  # the service may still read its Raft's data
-        return getattr(self._rf, name)
-
-    def __setattr__(self, name: str, value: Any) -> None:
-        setattr(self._rf, name, value)
-
-    def GetState(self) -> Any:
-        return self._call("GetState", (0, False))
-
-    def Start(self, command: Any) -> Any:
-        return self._call("Start", (-1, 0, False), command)
-
-    def Kill(self) -> None:
-        self._instance.kill()
-
-    def _call(self, method: str, answer_after_kill: Any, /, *args: Any, **kwargs: Any) -> Any:
-        if not self._instance.begin_call():
-            return answer_after_kill
-        try:
-            return getattr(self._rf, method)(*args, **kwargs)
-        finally:
-            self._instance.end_call()
+def threads_of(crashers: Sequence[Crasher]) -> list[threading.Thread]:
+    """Return the threads that are running code of these servers or clients."""
+    return threads_using(part for crasher in crashers for part in crasher.parts())
 
 
-def threads_of(rafts: Sequence[RaftWithoutKill]) -> list[threading.Thread]:
-    """Return the threads that are running code of these Rafts."""
-    return threads_using(part for rf in rafts for part in rf._instance.parts())
+class Crasher:
+    """Can crash an object that the solution has made, given the arguments that the solution got for it."""
 
-
-class _Instance:
-    """A Raft from Make to its crash, with the arguments of Make."""
-
-    def __init__(self, rf: object, peers: Sequence[Any], persister: Persister, applyCh: Any) -> None:
-        self._rf = rf
-        self._peers = peers
+    def __init__(self, made: object, ends: Sequence[Any], persister: Persister | None = None, *others: object) -> None:
+        self._made = made
+        self._ends = ends
         self._persister = persister
-        self._applyCh = applyCh
-        self._test = threading.current_thread()  # may still use the Raft: pytest prints the arguments in a traceback
+        self._arguments = [argument for argument in (ends, persister, *others) if argument is not None]
+        self._test = threading.current_thread()  # may still use the object: pytest prints the arguments in a traceback
         self._raised: collections.Counter[threading.Thread] = collections.Counter()  # how often, by thread
-        self._mu = threading.Lock()  # guards the next two
-        self.killed = False
-        self._calls = 0  # of the harness and the service, in progress
-
-    def begin_call(self) -> bool:
-        """Count a call of one of the Raft's methods. Return False if it must not begin."""
-        with self._mu:
-            self._calls += not self.killed
-            return not self.killed
-
-    def end_call(self) -> None:
-        with self._mu:
-            self._calls -= 1
-            is_last = self.killed and not self._calls
-        if is_last:
-            self._crash()
-
-    def kill(self) -> None:
-        with self._mu:
-            is_idle = not self.killed and not self._calls
-            self.killed = True
-        self._applyCh.close()
-        if is_idle:
-            self._crash()
 
     def parts(self) -> list[object]:
-        """Return the Raft and its attributes that have kept an argument of Make. Others may belong to all servers."""
-        arguments = {id(self._peers), id(self._persister), id(self._applyCh)}
-        return [self._rf, *(part for part in _attributes(self._rf) if arguments & set(map(id, _attributes(part))))]
+        """Return the object and its attributes that have kept an argument. Others may belong to all servers."""
+        arguments = set(map(id, self._arguments))
+        own = (part for part in _attributes(self._made) if arguments & set(map(id, _attributes(part))))
+        return [self._made, *own]
 
-    def _crash(self) -> None:
+    def crash(self) -> None:
         parts = self.parts()
         for part in parts:
             self._close_attributes(part)
-        for end in self._peers:
+        for end in self._ends:
             end.carry = self._end_thread
-        for method in ("SaveRaftState", "SaveStateAndSnapshot"):
-            setattr(self._persister, method, self._end_thread)
+        if self._persister is not None:
+            for method in ("SaveRaftState", "SaveStateAndSnapshot"):
+                setattr(self._persister, method, self._end_thread)
         end_waits(threads_using(parts))
 
     def _close_attributes(self, part: object) -> None:

@@ -1,15 +1,15 @@
-"""Fail a test when a call into the solution does not return, such as GetState, Start, Snapshot or Make.
+"""Fail a test when a call into the solution does not return.
 
 In Go such a test hangs for ever. Here it fails after PATIENCE seconds, and the message says which call hangs, at which
 line, and which thread holds the lock that it waits for.
 
 This module watches trials on real threads. In virtual time the simulated world does it
 (labsim.scheduler.hang_detector), with isolated servers the judge (labrun.isolated), and for Kill the harness
-(raft._harness.cluster).
+(labrpc.harness.cluster).
 
-The watchdog counts its looks at the open calls, one a second, instead of reading a clock. On a busy machine it looks
-less often, so a correct Raft does not fail there. It reads the threads' stacks only while a call is overdue. From then
-on, the time at a debugger's prompt does not count.
+The harness notes the calls that must return (labrpc.harness.instance). The watchdog counts its looks at them, one a
+second, instead of reading a clock. On a busy machine it looks less often, so a correct solution does not fail there. It
+reads the threads' stacks only while a call is overdue. From then on, the time at a debugger's prompt does not count.
 
 The test is interrupted if it is inside the call, or waits for a thread with `join`. Otherwise it fails at its next call
 of the harness.
@@ -24,41 +24,40 @@ from functools import lru_cache
 from pathlib import Path
 from types import FrameType
 
-import raft.config
-from labrpc.harness import without_kill
+from labrpc.harness.failures import LabFailure
 from labrpc.harness.frames import copy_frames
+from labrpc.harness.instance import OpenCall, open_call_at
 from labrpc.harness.thread_report import describe_hang
 from labrpc.harness.threads import Stacks
+from labrpc.harness.trial import BaseTrial
 from labrun.code_origin import is_library
 from labrun.solution.locate import Solution
 from labrun.watchers.interruption import make_interruptible
-from labrun.watchers.open_calls import Call, OpenCalls
 from labsim.scheduler.spin_watchdog import in_debugger
-from raft._harness import cluster, observed_raft, services
-from raft.config import LabFailure, Trial
 
 __tracebackhide__ = True
 
 PATIENCE = 10.0  # s
 INTERVAL = 1.0  # s between two looks
 OVERDUE = 0.3  # the share of PATIENCE after which a call is overdue
-FACTORIES = {"make": "Make", "start": "StartKVServer"}  # a Trial's attributes, and the solution's names for them
 
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
-    modules = (raft.config, cluster, observed_raft, services, without_kill)
-    callers = (*(str(module.__file__) for module in modules), str(test))
     owns = lru_cache(maxsize=1024)(solution.owns)
 
+    def is_of_solution(frame: FrameType) -> bool:
+        return frame.f_code.co_filename != str(test) and owns(frame.f_code.co_filename)
+
     def is_call(frame: FrameType) -> bool:
-        back = frame.f_back
-        if back is not None and back.f_globals.get("__name__") == "labwatch.state.recorder":  # it wraps Make
-            back = back.f_back
-        if back is None or back.f_code.co_filename not in callers:
+        if frame.f_back is None or not is_of_solution(frame):
             return False
-        file = frame.f_code.co_filename
-        return file not in callers and owns(file) and not cluster.serves_killed_raft(back)
+        for caller, _ in traceback.walk_stack(frame.f_back):  # proxies may lie between the harness and the solution
+            if is_of_solution(caller):
+                return False
+            if call := open_call_at(caller):
+                return call.is_awaited()
+        return frame.f_back.f_code.co_filename == str(test)
 
     return is_call
 
@@ -79,16 +78,11 @@ class Watchdog:
 
     def __init__(self, test: Path) -> None:
         self._test = str(test)
-        self._trials: list[Trial] = []
-        self._calls = OpenCalls()
+        self._trials: list[BaseTrial] = []
         self._failure: LabFailure | None = None
 
-    def watch(self, trial: Trial) -> None:
+    def watch(self, trial: BaseTrial) -> None:
         """Watch the calls of a trial that has not started its servers yet."""
-        for attribute, function in FACTORIES.items():
-            if hasattr(trial, attribute):
-                setattr(trial, attribute, self._calls.wrap_function(function, getattr(trial, attribute)))
-        trial.wrap_raft = self._calls.wrap_raft
         self._trials.append(trial)
 
     def run(self, test: Callable[[], object]) -> None:
@@ -113,17 +107,20 @@ class Watchdog:
             thread.join()
             self._trials, self._failure = [], None  # pytest keeps this object
 
+    def _open_calls(self) -> list[OpenCall]:
+        return [call for trial in self._trials for call in trial.open_calls.now()]
+
     def _count_time(self) -> None:
-        calls = self._calls.now()
+        calls = self._open_calls()
         is_overdue = any(call.seconds >= OVERDUE * PATIENCE for call in calls)
         if not (is_overdue and _is_debugging()):
             for call in calls:
                 call.seconds += INTERVAL
 
-    def _hanging(self) -> list[Call]:
-        return [call for call in self._calls.now() if call.seconds > PATIENCE]  # the first look may come at once
+    def _hanging(self) -> list[OpenCall]:
+        return [call for call in self._open_calls() if call.seconds > PATIENCE]  # the first look may come at once
 
-    def _fail(self, call: Call, others: set[threading.Thread]) -> None:
+    def _fail(self, call: OpenCall, others: set[threading.Thread]) -> None:
         """Fail the test, once. The threads in `others` do not belong to it."""
         if self._failure is None:
             threads = [t for t in threading.enumerate() if t.ident == call.thread or t not in others]

@@ -18,7 +18,7 @@ from typing import Any, Protocol
 
 from labrpc.harness.frames import copy_frames, traceback_of
 from labrpc.harness.leaks import end_threads
-from raft.config import Trial
+from labrpc.harness.trial import BaseTrial
 
 __tracebackhide__ = True
 
@@ -38,7 +38,7 @@ class Interruptible(Protocol):
         """Have the Check called soon. Any thread may call this."""
 
 
-def make_interruptible(check: Check, trials: Callable[[], list[Trial]]) -> Interruptible:
+def make_interruptible(check: Check, trials: Callable[[], list[BaseTrial]]) -> Interruptible:
     """Choose the way to run a test on this system. `trials` returns the trials that the test has begun."""
     if hasattr(signal, "pthread_kill") and threading.current_thread() is threading.main_thread():
         return InMainThread(check)
@@ -68,7 +68,7 @@ class InMainThread:
 class InOwnThread:
     """Runs a test in a new thread. If an exception reaches the waiting caller, the caller ends the test."""
 
-    def __init__(self, check: Check, trials: Callable[[], list[Trial]]) -> None:
+    def __init__(self, check: Check, trials: Callable[[], list[BaseTrial]]) -> None:
         self._check = check
         self._trials = trials
         self._is_interrupted = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterator, Sequence
 
-from labrpc.harness.steps import Step
+from labrpc.harness.trial import Step
 
 MAX_STEPS = 20  # lines before the first failure
 MAX_LATER = 3  # lines after it

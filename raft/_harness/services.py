@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import labgob
-from labrpc.harness.differences import around_index, describe_command
 from labrpc.harness.observer import Observer
+from raft._harness.differences import around_index, describe_command
 from raft._harness.observed_raft import as_apply_msg
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
 

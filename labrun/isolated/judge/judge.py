@@ -82,6 +82,9 @@ class Judge:
         self.clock.begin_test()
         self.reports.begin_test()
 
+    def create(self, role: str, number: int, *args: Any) -> Any:
+        return self.trial.makers[role](*args)
+
     def service(self, rf: Part) -> Part:
         return rf  # it hands requests to its process
 

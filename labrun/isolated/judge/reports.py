@@ -10,7 +10,7 @@ from typing import Any
 
 import labgob
 from labrpc.harness.observer import NoObserver
-from labrpc.harness.steps import Step, StepKind
+from labrpc.harness.trial import Step, StepKind
 from labrun.isolated.protocol import frames as wire
 from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race

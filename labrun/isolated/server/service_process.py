@@ -47,8 +47,8 @@ class ServiceMaker:
 
     def threads_without_kill(self) -> list[threading.Thread]:
         """Return the threads of a Raft that has no Kill. They are no leaks."""
-        raft = self._raft_maker.without_kill
-        return self._import("labrpc.harness.without_kill").threads_of([raft]) if raft else []
+        crasher = self._raft_maker.crasher
+        return self._import("labrpc.harness.without_kill").threads_of([crasher]) if crasher else []
 
 
 class _Observer:

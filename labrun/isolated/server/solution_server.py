@@ -41,7 +41,7 @@ from labrun.solution.locate import Solution
 
 __tracebackhide__ = True
 
-LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in raft._harness.cluster
+LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in labrpc.harness.cluster
 
 
 class Judge(Protocol):

@@ -333,8 +333,8 @@ class HoldsItsLock(Raft):
 def test_hanging_kill_fails_and_names_lock_holder(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: Callable[[Config], object]
 ) -> None:
-    monkeypatch.setattr("raft._harness.cluster.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("raft._harness.cluster.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.cluster.KILL_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.cluster.LEAK_PATIENCE", 0.05)
     cfg = cluster.make(1, make=HoldsItsLock)
     raft = cluster.raft(0)
     with raises("Kill has not returned for 0.05 s: Kill of server 0: in HoldsItsLock.Kill, ") as error:
@@ -380,7 +380,7 @@ def test_leak_check_ends_although_new_threads_keep_starting(monkeypatch: pytest.
                 threading.Thread(target=self.go_on, daemon=True).start()
 
     stop = threading.Event()
-    monkeypatch.setattr("raft._harness.cluster.LEAK_LIMIT", 0.2)
+    monkeypatch.setattr("labrpc.harness.cluster.LEAK_LIMIT", 0.2)
     cluster = Cluster()
     cfg = cluster.make(1, make=Restless)
     with pytest.warns(LeakWarning, match="still runs after Kill, in .*go_on") as seen:
@@ -419,8 +419,8 @@ def test_traced_cleanup_returns_despite_stuck_threads(monkeypatch: pytest.Monkey
         called.append(raft.GetState())
         sys.settrace(None)
 
-    monkeypatch.setattr("raft._harness.cluster.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("raft._harness.cluster.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.cluster.KILL_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.cluster.LEAK_PATIENCE", 0.05)
     called: list[tuple[int, bool]] = []
     cluster = Cluster()
     cfg = cluster.make(1, make=HoldsItsLock)

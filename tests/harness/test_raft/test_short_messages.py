@@ -1,10 +1,10 @@
-"""Tests of labrpc.harness.differences and labwatch.views.step_log, which let a failure fit on a screen."""
+"""Tests of raft._harness.differences and labwatch.views.step_log, which let a failure fit on a screen."""
 
 from __future__ import annotations
 
-from labrpc.harness.differences import around_difference, around_index, describe_commands
-from labrpc.harness.steps import Step
+from labrpc.harness.trial import Step
 from labwatch.views.step_log import MAX_STEPS, shorten_log
+from raft._harness.differences import around_difference, around_index, describe_commands
 
 
 def test_log_is_shown_around_an_index() -> None:

@@ -19,10 +19,10 @@ from labgrade.base import policy
 from labgrade.base.paths import GALLERY
 from labgrade.base.policy import Grading
 from labgrade.commands.gallery import bugs
+from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
-from raft._harness.cluster import KILL_PATIENCE
 from raft.raft import LogEntry
 from support.fork_server import run_module
 
