@@ -11,7 +11,7 @@ import os
 from pathlib import Path
 
 from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
-from labrun.parts import ALL_PARTS, file_of_part
+from labrun.labs import PARTS
 
 
 @functools.cache
@@ -30,7 +30,7 @@ def digests_of_tests() -> dict[str, str]:
     digests: dict[str, str] = {}
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
         digests.update(json.loads((HOME / MANIFEST).read_bytes())["tests"])
-    files = (TESTS / file_of_part(part) for part in ALL_PARTS)
+    files = (TESTS / part.file for part in PARTS.values())
     return digests | {file.name: _digest_of_text(file) for file in files if file.is_file()}
 
 

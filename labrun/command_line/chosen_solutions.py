@@ -53,12 +53,18 @@ class ChosenSolutions:
         return next((folder for folder in folders if (start / folder / piece.usual_files[0]).is_file()), None)
 
 
+def is_chosen(config: pytest.Config, piece: Piece) -> bool:
+    """Whether an option or the ini file names a solution for a piece."""
+    return bool(get_option(config, piece.option) or (piece.setting and config.getini(piece.setting)))
+
+
 def set_own_lab(config: pytest.Config, lab: Lab | None) -> None:
     """Note the instructor's own lab whose tests the command line means."""
     config.stash[_OWN_LAB] = lab
 
 
 def own_lab(config: pytest.Config) -> Lab | None:
+    """Return the instructor's own lab that a run is about, or None in a run of this project's labs."""
     return config.stash.get(_OWN_LAB, None)
 
 

@@ -11,10 +11,12 @@ from pathlib import Path
 import pytest
 
 from labrun import HOME, TESTS
+from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
-from labrun.labs import LABS, lab_of_part, uses_harness_of
-from labrun.parts import ALL_PARTS, PARTS, SERVICE_PARTS, SERVICE_TEST_FILES, file_of_part
+from labrun.labs import DEFAULT_LAB, LABS, PARTS, PIECES, uses_harness_of
+from labrun.labs.own import own_lab_around
+from labrun.labs.record import Lab
 from labrun.solution import package_names
 
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
@@ -27,9 +29,18 @@ def is_lab_file(file: Path) -> bool:
     return f"{FIXTURE}(" in source and _LAB_TEST.search(source) is not None
 
 
+def mentions_fixture(file: Path) -> bool:
+    return FIXTURE in _read(file)
+
+
 def is_harness_folder(folder: Path) -> bool:
     """Whether a folder contains the tests of the harness, which quote lab tests in strings."""
-    return folder.name == "harness" and (folder.parent / "test_2a.py").exists()
+    return folder.name == "harness" and _has_labs_tests(folder.parent)
+
+
+def _has_labs_tests(folder: Path) -> bool:
+    """Whether a folder is that of the lab's tests, in any copy of the lab."""
+    return (folder / DEFAULT_LAB.parts[0].file).exists()
 
 
 def is_other_copy(file: Path, paths: Sequence[str | Path]) -> bool:
@@ -40,13 +51,27 @@ def is_other_copy(file: Path, paths: Sequence[str | Path]) -> bool:
     return file.parent not in searched and file.parent.parent not in searched and is_lab_file(file)
 
 
-def is_unselected_lab_3(file: Path, config: pytest.Config) -> bool:
-    """Whether a file has the tests of lab 3, but neither an option nor a path selects them (see is_lab_3_wanted)."""
-    if file.name not in SERVICE_TEST_FILES or not (file.parent / "test_2a.py").exists():
+def is_of_unwanted_lab(file: Path, config: pytest.Config) -> bool:
+    """Whether a file has the tests of a lab that neither an option nor a path selects (see wanted_labs)."""
+    lab = next((lab for lab in LABS for part in lab.parts if part.file == file.name), None)
+    if lab is None or lab in wanted_labs(config) or any(file.name in path for path in config.args):
         return False
-    if not uses_harness_of(lab_of_part("3A"), file):
-        return False  # a course's own lab 3
-    return not (any(file.name in path for path in config.args) or is_lab_3_wanted(config))
+    return _has_labs_tests(file.parent) and uses_harness_of(lab, file)  # a course may have its own of this name
+
+
+def find_own_lab(config: pytest.Config) -> Lab | None:
+    """Return the instructor's own lab that the paths lie in, or else the one that has all lab tests below them.
+
+    Raises LabError.
+    """
+    paths = [Path(path.partition("::")[0]) for path in config.args]
+    if around := next(filter(None, map(own_lab_around, paths)), None):
+        return around
+    if _names_a_part(config) or any(is_chosen(config, piece) for piece in PIECES):
+        return None
+    below = map(own_lab_around, _lab_files(config.args))
+    first = next(below, None)
+    return first if first and all(below) else None
 
 
 def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
@@ -62,11 +87,14 @@ def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
     return [name for name in package_names.own_packages([file.parent, config.rootpath, *sys.path]) if name in names]
 
 
-def is_lab_3_wanted(config: pytest.Config) -> bool:
-    """Whether there is the option --service, or -m or -k contains 3A or 3B, as in `-k TestBasic3A`."""
-    return bool(get_option(config, "--service")) or any(
-        part in selecting_text(config).upper() for part in SERVICE_PARTS
-    )
+def wanted_labs(config: pytest.Config) -> list[Lab]:
+    """Return the default lab, and those whose solution an option names or whose parts occur in -m or -k."""
+    text = selecting_text(config).upper()
+    return [
+        lab
+        for lab in LABS
+        if lab is DEFAULT_LAB or is_chosen(config, lab.subject) or any(part.name in text for part in lab.parts)
+    ]
 
 
 def selecting_text(config: pytest.Config) -> str:
@@ -86,6 +114,8 @@ def choose_paths(config: pytest.Config) -> list[str]:
     The usual paths count if -m and -k may select a lab test there. A student's tests and saved scenarios run together
     with the lab's tests. A project's own suite runs in their place.
     """
+    if own_lab(config):
+        return config.args
     files = list(_lab_files(config.args))
     selected = [file for file in files if _may_select(config, file)]
     if not selected:
@@ -121,18 +151,23 @@ def _asks_for_labs_tests(config: pytest.Config, has_tests: bool) -> bool:
     """Whether the command line may mean the lab's tests, too. `has_tests` is False if the folder has only scenarios."""
     if not any(_may_select(config, file) for file in TESTS.glob("test_*.py")):
         return False
-    names_solution = get_option(config, "--raft") or get_option(config, "--service") or config.getini("raft")
+    names_solution = any(is_chosen(config, piece) for piece in PIECES)
     return bool(config.option.markexpr or (has_tests and (config.option.keyword or names_solution)))
 
 
 def is_part_selected(config: pytest.Config) -> bool:
-    """Whether -m names a part, outside other projects. These have tests, but no lab test and no ini setting `raft`."""
-    if not any(part in config.option.markexpr for part in ALL_PARTS):
+    """Whether -m names a part, outside other projects. These have tests, but no lab test and no ini setting for one."""
+    if not _names_a_part(config):
         return False
     if config.rootpath == HOME:
         return True
     has_paths = config.args_source is config.ArgsSource.ARGS
-    return not has_paths and (bool(config.getini("raft")) or any(_lab_files(config.args)) or not _has_tests(config))
+    has_solution = any(is_chosen(config, piece) for piece in PIECES)
+    return not has_paths and (has_solution or any(_lab_files(config.args)) or not _has_tests(config))
+
+
+def _names_a_part(config: pytest.Config) -> bool:
+    return any(part in config.option.markexpr for part in PARTS)
 
 
 def _has_tests(config: pytest.Config) -> bool:
@@ -143,10 +178,10 @@ def _has_tests(config: pytest.Config) -> bool:
 
 def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> str | None:
     """A line for a run in which `tests` have replaced the lab's, although the command line has not named them."""
-    is_chosen = config.args_source is config.ArgsSource.ARGS or config.option.keyword or get_option(config, "--hunt")
-    if is_chosen or config.rootpath == HOME or str(TESTS) in config.args:
+    is_selective = config.args_source is config.ArgsSource.ARGS or config.option.keyword or get_option(config, "--hunt")
+    if is_selective or own_lab(config) or config.rootpath == HOME or str(TESTS) in config.args:
         return None
-    of_lab = {name for part in ALL_PARTS for name in names_in_part(part)}
+    of_lab = {name for part in PARTS for name in names_in_part(part)}
     if not of_lab.isdisjoint(tests):
         return None
     return f"lab: only this folder's own tests have run. To run the lab's tests, add the path {TESTS}"
@@ -156,7 +191,7 @@ def _may_select(config: pytest.Config, file: Path) -> bool:
     source = _read(file)
     names = " ".join([file.name, *re.findall(r"^\s*(?:class|def) (\w+)", source, re.MULTILINE)]).lower()
     words = _selecting_words(config.option.keyword.lower())
-    parts = _selecting_words(config.option.markexpr) & ALL_PARTS.keys()
+    parts = _selecting_words(config.option.markexpr) & PARTS.keys()
     return (not words or any(word in names for word in words)) and (not parts or any(part in source for part in parts))
 
 
@@ -192,19 +227,26 @@ def _read(file: Path) -> str:
 def explain_empty_selection(config: pytest.Config) -> list[str]:
     """Lines for a run in which -m and -k have selected no test: the names that exist."""
     parts, keyword = config.option.markexpr, config.option.keyword
-    known = [part for part in ALL_PARTS if part in parts]
+    lab = own_lab(config)
+    every = lab.parts if lab else tuple(PARTS.values())
+    known = [part for part in every if part.name in parts]
     if get_option(config, "--hunt") and keyword:
-        return ["--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m 2B"]
+        return [f"--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m {every[1].name}"]
     if parts and not known:
-        return [f"-m {parts!r} selects no part of the lab. The parts are {', '.join(ALL_PARTS)}"]
+        return [f"-m {parts!r} selects no part of the lab. The parts are {', '.join(part.name for part in every)}"]
     if not keyword:
         return []
     lines = [f"-k {keyword!r} selects no test. The lab's tests are:"]
-    for part in known or PARTS:
-        lines.append(f"  {part}: {', '.join(names_in_part(part))}")
+    for part in known or (lab or DEFAULT_LAB).parts:
+        lines.append(f"  {part.name}: {', '.join(names_in_file((lab or DEFAULT_LAB).tests / part.file))}")
     return lines
 
 
 def names_in_part(part: str) -> list[str]:
     """The names of the lab's own tests in a part; empty if this copy of the lab lacks the part."""
-    return re.findall(rf"^def (Test\w+{part})\(", _read(TESTS / file_of_part(part)), re.MULTILINE)
+    return names_in_file(TESTS / PARTS[part].file) if part in PARTS else []
+
+
+def names_in_file(file: Path) -> list[str]:
+    """The names of the test functions at the top level of a file."""
+    return re.findall(r"^def ([Tt]est\w*)\(", _read(file), re.MULTILINE)

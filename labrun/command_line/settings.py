@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from labrun import released_names
-from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab
+from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
 from labrun.command_line.options import (
     OPTIONS,
     RACE_SHARE,
@@ -163,6 +163,8 @@ def _read(config: pytest.Config) -> Settings:
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
         (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
+        (hunt and lab.hunts is None, f"--hunt needs scenarios for the protocol, which {lab.name} does not have"),
+        (which_half and lab is own_lab(config), f"--which-half needs a solution of two pieces, and {lab.name} has one"),
         (hunt and forgives, "--hunt needs the paper's rules: remove --paper-rules"),
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
@@ -194,6 +196,8 @@ def _read(config: pytest.Config) -> Settings:
         raise pytest.UsageError("--watch shows a single run: write --trials 1, and choose the trial with --seed")
     if share is not None and not race:
         _warn(config, "--race-share has no effect without --race")
+    if paper and lab is own_lab(config):
+        _warn(config, f"--paper has no effect: {lab.name} has no rules besides its tests")
     if schedule and not sim:
         _warn(config, "--schedule has no effect on real threads: add --sim or --race")
     solutions.of(lab)  # reports a wrong path before anything runs

@@ -21,7 +21,7 @@ import pytest
 
 from labrpc.harness.threads import Place
 from labrpc.harness.wording import counted, shown
-from labrun.command_line.collection import is_lab_3_wanted
+from labrun.command_line.collection import wanted_labs
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
@@ -32,8 +32,7 @@ from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.labs import lab_of_part
-from labrun.parts import ALL_PARTS, PARTS
+from labrun.labs import PARTS, lab_of_part
 from labrun.record import Record, cause_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
@@ -71,7 +70,7 @@ class HuntFailure(Exception):
 class HuntFile(pytest.File):
     def collect(self) -> Iterable[pytest.Item]:
         workers = getattr(self.config, "workerinput", {}).get("workercount", 1)
-        for part in ALL_PARTS if is_lab_3_wanted(self.config) else PARTS:
+        for part in (part.name for lab in wanted_labs(self.config) if lab.hunts for part in lab.parts):
             for k in range(workers):
                 test = hunt_of(part)
                 item = HuntItem.from_parent(self, name=f"{test}[{id_of_trial(k)}]" if workers > 1 else test)
@@ -113,7 +112,7 @@ class HuntRunner(ItemRunner):
         self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
 
     def run(self) -> None:
-        self.print_line(f"Hunt ({self.node.part}): {ALL_PARTS[self.node.part]} ...")
+        self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
         try:
             with no_output():
                 found = self._repeat_last() or self.hunt.run()

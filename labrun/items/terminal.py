@@ -17,7 +17,7 @@ import pytest
 from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
-from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
+from labrun.command_line.current_course_names import note_for_empty_selection, note_for_other_part
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
@@ -131,7 +131,7 @@ class Terminal:
         self._has_begun = True
         save_seeds(self.config, s.seeds)
         if trial := self._selected.by_nodeid.get(nodeid):
-            self._write_note(note_for_service_test(self.config, trial))
+            self._write_note(note_for_other_part(self.config, trial))
 
     def _write_note(self, note: str | None) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")

@@ -39,6 +39,7 @@ class Part:
     file: str  # with its tests, in Lab.tests
     weight: int = 2  # its share of the time of --check
     saves_state: bool = False  # whether servers must save their state before they answer
+    current_name: str = ""  # on MIT's current pages (6.5840), if they have the same part
 
 
 @dataclass(frozen=True)

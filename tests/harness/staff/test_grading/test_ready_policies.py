@@ -19,7 +19,7 @@ from labgrade.base.paths import READY_POLICIES
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labrun import TESTS
-from labrun.parts import ALL_PARTS, file_of_part
+from labrun.labs import PARTS
 
 
 def read_ready(part: str) -> Grading:
@@ -27,13 +27,13 @@ def read_ready(part: str) -> Grading:
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("part", ALL_PARTS)
+@pytest.mark.parametrize("part", PARTS)
 def test_ready_policy_selects_all_tests_of_its_part_and_no_others(part: str) -> None:
-    defined = re.findall(r"^def (Test\w+)", (TESTS / file_of_part(part)).read_text(), re.MULTILINE)
+    defined = re.findall(r"^def (Test\w+)", (TESTS / PARTS[part].file).read_text(), re.MULTILINE)
     assert collect(read_ready(part)) == defined
 
 
-@pytest.mark.parametrize("part", ALL_PARTS)
+@pytest.mark.parametrize("part", PARTS)
 def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
     page = (REPOSITORY / "docs/grading.md").read_text()
     (row,) = re.findall(rf"^\| {part} \| (\d+) \| ([\d.]+) s \| (\d+) s \|$", page, re.MULTILINE)

@@ -10,7 +10,8 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labgrade.commands.which_half import explain_halves
-from labrun.trials.which_half import compare_halves
+from labrun.labs import lab3
+from labrun.trials.which_half import compare_pieces
 
 ONE_APPEND = """
 import pytest
@@ -65,7 +66,7 @@ def test_failure_of_own_halves_mentions_the_option(lab: Lab) -> None:
 
 @pytest.mark.parametrize(("seed", "verdict"), [(7, "both halves fail: "), (None, "no half fails by itself")])
 def test_verdict_names_no_half_if_both_end_alike(seed: int | None, verdict: str) -> None:
-    assert compare_halves(lambda half: seed).startswith(verdict)
+    assert compare_pieces(lab3.LAB, lambda piece: seed).startswith(verdict)
 
 
 @pytest.mark.release

@@ -22,9 +22,9 @@ from labrun.hunt.rounds import Rounds
 from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
+from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.situations import Arrival
-from labrun.parts import PARTS
 from staff.support.paths import SOLUTIONS
 from support.fork_server import run_module
 from support.solutions import solutions
@@ -266,7 +266,7 @@ def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPat
 # --- correct Rafts ---
 
 
-@pytest.mark.parametrize("part", PARTS)
+@pytest.mark.parametrize("part", PLANS)
 def test_correct_raft_passes_generated_scenarios(part: str) -> None:
     hunt = Hunt(target(part), 1, Amount(scenarios=10))
     assert hunt.run() is None
@@ -316,7 +316,7 @@ def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     assert any(outcome.waited_for_calls for outcome in outcomes), "none of them needed the time"
 
 
-@pytest.mark.parametrize("part", PARTS)
+@pytest.mark.parametrize("part", PLANS)
 def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
     drawn = [plan(part).generate(Random(seed)) for seed in range(300)]
     assert {step.kind for scenario in drawn for step in scenario.steps} == set(plan(part).kinds)

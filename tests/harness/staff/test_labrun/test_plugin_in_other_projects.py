@@ -10,7 +10,7 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.command_line.options import OPTIONS
-from labrun.parts import PARTS
+from labrun.labs import PARTS
 from support.fork_server import run_module
 
 OF_OURS = ("lab:", "--raft", "virtual time", "of the lab", *PARTS)

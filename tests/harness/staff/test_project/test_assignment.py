@@ -16,7 +16,7 @@ from kvraft import config as service_config
 from kvraft import workload
 from labgrade.__main__ import main
 from labrun import TESTS
-from labrun.parts import ALL_PARTS, SERVICE_PARTS, file_of_part
+from labrun.labs import PARTS, lab3
 from raft import config
 
 PAGES = ("assignment.md", "kvraft.md")
@@ -36,7 +36,7 @@ def rows_of(part: str) -> list[tuple[str, str, str]]:
 
 
 def load_tests_of(part: str) -> dict[str, Any]:
-    return runpy.run_path(str(TESTS / file_of_part(part)))
+    return runpy.run_path(str(TESTS / PARTS[part].file))
 
 
 def lab_tests_of(part: str) -> dict[str, Callable[..., None]]:
@@ -56,7 +56,7 @@ def count_servers(test: Callable[..., None]) -> int:
     return requested.value.args[0]
 
 
-@pytest.mark.parametrize("part", ALL_PARTS)
+@pytest.mark.parametrize("part", PARTS)
 def test_part_describes_each_of_its_tests_in_order(part: str) -> None:
     described = [(name, int(servers)) for name, servers, _ in rows_of(part)]
     assert described == [(name, count_servers(test)) for name, test in lab_tests_of(part).items()]
@@ -65,10 +65,10 @@ def test_part_describes_each_of_its_tests_in_order(part: str) -> None:
 
 def test_assignment_names_no_other_test() -> None:
     named = set(re.findall(r"\bTest[A-Z]\w+", read_assignment()))
-    assert named == {name for part in ALL_PARTS for name in lab_tests_of(part)}
+    assert named == {name for part in PARTS for name in lab_tests_of(part)}
 
 
-@pytest.mark.parametrize("part", SERVICE_PARTS)
+@pytest.mark.parametrize("part", [part.name for part in lab3.LAB.parts])
 def test_workloads_have_the_described_clients_and_faults(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
     words = {"unreliable": "unreliable network", "partitions": "partitions", "crash": "restarts"}
     descriptions = {name: description for name, _, description in rows_of(part)}
@@ -103,7 +103,7 @@ def test_limits_match_the_code() -> None:
 def test_handout_describes_only_its_parts_also_after_an_update(tmp_path: Path) -> None:
     def check(*arguments: str, last: str) -> None:
         assert main(["handout", str(tmp_path), "--without-harness-tests", *arguments]) == 0
-        parts = [part for part in ALL_PARTS if part <= last]
+        parts = [part for part in PARTS if part <= last]
         text = read_assignment(tmp_path)
         assert re.findall(r"^## Part (\w+):", text, re.MULTILINE) == parts
         assert set(re.findall(r"\bTest[A-Z]\w+", text)) == {name for part in parts for name in lab_tests_of(part)}

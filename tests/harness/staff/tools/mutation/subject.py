@@ -11,9 +11,9 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
+from labrun.labs import lab2, lab3, lab_of_name
 from labrun.labs.lab2 import RAFT
 from labrun.labs.lab3 import SERVICE
-from labrun.parts import PARTS, SERVICE_PARTS, is_service_test
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions
 
@@ -61,7 +61,7 @@ class Subject:
 
     @property
     def parts(self) -> list[str]:
-        return list(SERVICE_PARTS if self.is_service else PARTS)
+        return [part.name for part in (lab3.LAB if self.is_service else lab2.LAB).parts]
 
     @cached_property
     def tests(self) -> list[str]:
@@ -115,7 +115,7 @@ class Copy:
 
     def solutions_for(self, test: str) -> Solutions:
         """Return the Raft, with the service if a test or a part needs one."""
-        return Solutions.of(self.raft, self.service) if is_service_test(test) else Solutions.of(self.raft)
+        return Solutions.of(self.raft, self.service) if lab_of_name(test, ()) is lab3.LAB else Solutions.of(self.raft)
 
 
 def test_file(test: str) -> Path:
