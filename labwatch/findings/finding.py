@@ -11,6 +11,7 @@ it, and a later finding of these is left out (labwatch.findings.present).
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum, auto
@@ -28,26 +29,26 @@ Certainty = Literal["proved", "warning", "suspected"]
 class Family(Enum):
     """A group of kinds that have the same place in the chain from a mistake to a failure."""
 
+    CONTEXT = auto()  # a circumstance of the run, such as an exception or a standstill of the machine
     PITFALL = auto()  # a Python mistake, whose finding names the line
     DEFECT = auto()  # a mistake whatever else happened
-    RULE = auto()  # a broken rule of the protocol
-    WRONG_STEP = auto()  # a step that no correct server takes, although no rule proves that
-    WARNING = auto()  # behaviour with which the servers disturb each other
+    WRONG_STEP = auto()  # a step that no correct server takes, such as a broken rule
+    WARNING = auto()  # safe behaviour with which the servers disturb each other
     SYMPTOM = auto()  # something that should have happened, and did not
     TIMING = auto()  # a symptom of wrong timeouts
     STALL = auto()  # the place where the servers stopped making progress
-    HINT = auto()  # waste, which explains no failure
+    HINT = auto()  # a remark that explains no failure
 
 
-PITFALL, DEFECT, RULE, WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT = Family
+CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT = Family
 
 CONSEQUENCES: dict[Family, Iterable[Family]] = {
     PITFALL: Family,
-    RULE: (RULE, WRONG_STEP, WARNING, STALL),
-    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL),
-    WARNING: (WARNING, TIMING),
-    SYMPTOM: (SYMPTOM, TIMING),
-    TIMING: (SYMPTOM, TIMING),
+    DEFECT: (HINT,),
+    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT),
+    WARNING: (TIMING, HINT),
+    SYMPTOM: (SYMPTOM, TIMING, HINT),
+    TIMING: (SYMPTOM, TIMING, HINT),
     STALL: (STALL,),
 }
 """The families that may follow from each finding of a family."""
@@ -67,6 +68,7 @@ class Finding:
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
     variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first
     places: Sequence[Line | None] = ()  # lines in the functions to look at
+    blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
 
     @property
@@ -90,7 +92,7 @@ class Detector(Generic[Model]):
     find: Callable[[Model], Iterable[Finding]]
     kind: str
     family: Family
-    explains: tuple[str | Family, ...]
+    explains: tuple[str | Family, ...] = ()
 
     def __call__(self, model: Model) -> Iterator[Finding]:
         for found in self.find(model):
@@ -103,6 +105,25 @@ def detects(
 ) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
     """Make a function a detector. Its findings get this family, and this kind unless they have their own."""
     return lambda find: Detector(find, kind, family, explains)
+
+
+def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> list[Detector[Model]]:
+    """Return detectors that look only at the models to which a condition applies."""
+
+    def restrict(detector: Detector[Model]) -> Detector[Model]:
+        return replace(detector, find=lambda model: detector.find(model) if applies(model) else ())
+
+    return [restrict(detector) for detector in detectors]
+
+
+def earliest(*detectors: Detector[Model]) -> Detector[Model]:
+    """Combine detectors of wrong steps. The earliest step comes first, because later ones may follow from it."""
+
+    def find(model: Model) -> list[Finding]:
+        firsts = (finding for detector in detectors for finding in itertools.islice(detector(model), 1))
+        return sorted(firsts, key=lambda finding: finding.events[-1].number)
+
+    return Detector(find, "wrong step", WRONG_STEP)
 
 
 @dataclass(frozen=True)

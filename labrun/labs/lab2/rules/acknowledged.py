@@ -2,7 +2,7 @@
 
 Only a leader of a later term may remove them. A log shows its end in two ways: in RequestVote, and by refusing a
 PrevLogIndex. A single refusal proves nothing, because a handler may refuse any request, for example while it installs a
-snapshot.
+snapshot. The loss is suspected earlier, if the saved state shrinks while a follower handles an overtaken request.
 """
 
 from __future__ import annotations
@@ -17,7 +17,9 @@ from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
 
+RULE = "loses acknowledged entries"
 MAX_REFUSALS = 3  # of acknowledged entries, within more than REACTION_TIME
+MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
 
 
 @dataclass(slots=True)
@@ -37,6 +39,8 @@ class Acknowledged:
         self._logs = logs
         # By server:
         self._acknowledged: dict[int, _Acknowledgement] = {}
+        self._accepted: dict[int, RaftCall] = {}  # the request that reaches furthest, even if its reply is lost
+        self._last_snapshot: dict[int, j.Began] = {}  # of InstallSnapshot
         self._leader_term: dict[int, int] = defaultdict(int)  # the highest term of a leader that has reached it
         self._newest_call: dict[int, int] = defaultdict(int)  # the number of the newest request of a leader
         self._may_have_snapshot: set[int] = set()  # of which the rules do not know the index
@@ -45,13 +49,39 @@ class Acknowledged:
 
     def see_start(self, e: j.Start) -> None:
         self._losses[e.server] = e
+        self._accepted.pop(e.server, None)
 
     def see_saved(self, e: j.Saved) -> None:
         known, loss = self._acknowledged.get(e.server), self._losses[e.server]
         is_first = known is None or loss.number < known.handled.number or type(loss) is j.Saved
         if e.state < self._sizes[e.server] and is_first:  # after a restart, the state shrinks as a consequence
             self._losses[e.server] = e
+        if e.state + MIN_ENTRY <= self._sizes[e.server]:
+            self._check_removal(e)
         self._sizes[e.server] = e.state
+
+    def see_success(self, call: RaftCall, e: j.Began) -> None:
+        """Note that a follower has accepted entries."""
+        known = self._accepted.get(e.server)
+        if call.args.last is not None and (known is None or (call.term, call.last) > (known.term, known.last)):
+            self._accepted[e.server] = call
+
+    def _check_removal(self, e: j.Saved) -> None:
+        """Figure 2, AppendEntries, rule 3: only a conflict removes entries. A snapshot also shortens a log."""
+        accepted = self._accepted.get(e.server)
+        if not (accepted and accepted.began) or accepted.term < self._leader_term[e.server]:
+            return
+        if e.snapshot or self._cluster.snapshot_of[e.server] or e.server in self._may_have_snapshot:
+            return
+        running = [c for c in self._cluster.open_calls.values() if c.began and not c.ended and c.sent.to == e.server]
+        are_overtaken = all(call.leader is accepted.leader and call.last < accepted.last for call in running)
+        if running and are_overtaken and (began := running[0].began):
+            message = (
+                f"server {e.server} accepted entries up to {accepted.last} at {time_of(accepted.began)}, and saved a "
+                f"shorter log at {time_of(e)}, while it handled a request that ends at index {running[0].last}"
+            )
+            question = "does it remove only entries that conflict with new ones?"
+            self._logs.report(RULE, message, accepted.began, began, question=question, is_certain=False)
 
     def see_began(self, call: RaftCall, e: j.Began) -> None:
         """Note a request of a leader."""
@@ -59,6 +89,8 @@ class Acknowledged:
             self._leader_term[e.server] = call.term
         if e.call > self._newest_call[e.server]:
             self._newest_call[e.server] = e.call
+        if call.kind == "install":
+            self._last_snapshot[e.server] = e
         if call.is_unreadable:
             self._may_have_snapshot.add(e.server)
 
@@ -122,4 +154,6 @@ class Acknowledged:
             f"server {server} acknowledged entry {known.index} in term {known.term} at {time_of(known.handled)}, and "
             f"{action} at {time_of(e)}; {why}"
         )
-        self._logs.report("loses acknowledged entries", message, known.handled, e)
+        snapshot = self._last_snapshot.get(server)
+        in_between = [snapshot] if snapshot and snapshot.number > known.handled.number else []
+        self._logs.report(RULE, message, known.handled, *in_between, e)

@@ -15,6 +15,7 @@ from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
 
 MAX_APPLY_TIME = 1.0  # s in which a follower puts something on applyCh if it has a snapshot to put there
+LOWER_COMMIT = "can a request lower commitIndex or lastApplied?"
 
 
 @dataclass(slots=True)
@@ -113,7 +114,7 @@ class Applying:
             f"server {again.server} applied entry {again.index} at {time_of(first)} and again at {time_of(again)}, "
             "without a restart (Figure 2, State: commitIndex and lastApplied increase monotonically)"
         )
-        self._findings.report("applies again", message, first, again)
+        self._findings.report("applies again", message, first, again, question=LOWER_COMMIT)
 
     def _check_majority(self, e: j.Applied) -> None:
         """5.3: "A log entry is committed once the leader that created the entry has replicated it on a majority".
@@ -140,7 +141,7 @@ class Applying:
             f"{snapshot.index} at {time_of(snapshot)}, and then entry {again.index} again; ignore a snapshot that is "
             "older than the server's state (Figure 13; Figure 2, State: lastApplied increases monotonically)"
         )
-        self._findings.report("installs an old snapshot", message, newest, snapshot)
+        self._findings.report("installs an old snapshot", message, newest, snapshot, question=LOWER_COMMIT)
 
     def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
         instance = self._see_put(e)

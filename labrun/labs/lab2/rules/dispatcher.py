@@ -51,8 +51,13 @@ class Dispatcher:
     @property
     def found(self) -> list[Finding]:
         """The findings, without the rules whose assumptions the trial has not confirmed."""
-        unconfirmed = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
-        return [finding for finding in self.findings.first.values() if finding.kind not in unconfirmed]
+        return [finding for finding in self.findings.first.values() if self._is_confirmed(finding)]
+
+    def _is_confirmed(self, finding: Finding) -> bool:
+        trusts = self._commitment.trusts_successes
+        if finding.kind not in RULES_OF_SUCCESSES:
+            return True
+        return trusts is True or (trusts is None and finding.certainty == "suspected")
 
     @property
     def leader(self) -> int | None:
@@ -189,6 +194,8 @@ class Dispatcher:
             self._timers.see_handled(call, call.began, reply)
             if call.known_kind == "append" and reply.success:
                 self._applying.see_success(call, call.began)
+                if call.args.entries:
+                    self._acknowledged.see_success(call, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
         if call := self._cluster.see_lost(e):

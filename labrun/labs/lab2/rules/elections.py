@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
@@ -21,16 +21,19 @@ class Elections:
         # By candidate and term:
         self._candidacies: dict[tuple[int, int], j.Event] = {}  # its RequestVote to the last peer
         self._electors: dict[tuple[int, int], set[int]] = defaultdict(set)  # the servers that it has asked
-        self._supporters: dict[tuple[int, int], set[int]] = defaultdict(set)  # those whose reply may be a vote
+        self._supporters: dict[tuple[int, int], Counter[int]] = defaultdict(Counter)  # replies that may be votes
+        self._late_votes: dict[tuple[int, int], RaftCall] = {}  # a vote for an older term that has arrived in this one
 
     def see_new_leader(self, term: int, e: j.Sent) -> None:
         """Check the first message of a leader."""
         self._check_one_leader("two leaders", f"sent as leader of term {term}", term, e)
-        self._check_majority(term, e)
+        self._check_majority(f"sent as leader of term {term}", term, e)
 
     def see_claim(self, term: int, e: j.Said) -> None:
         """Check an answer of GetState that says that the server leads."""
         self._check_one_leader("two leaders in GetState", f"said that they lead term {term}", term, e)
+        if (term, e.server) not in self._cluster.leader_of:
+            self._check_majority(f"said in GetState that it leads term {term}", term, e)
 
     def _check_one_leader(self, rule: str, claim: str, term: int, e: j.OfServer) -> None:
         """5.2, Figure 3, Election Safety: "at most one leader can be elected in a given term"."""
@@ -42,20 +45,39 @@ class Elections:
             )
             self._findings.report(rule, message, first, e)
 
-    def _check_majority(self, term: int, e: j.Sent) -> None:
+    def _check_majority(self, claim: str, term: int, e: j.Sent | j.Said) -> None:
         """5.2: a candidate wins "if it receives votes from a majority of the servers in the full cluster for the same
         term".
 
-        The rule applies only to a leader that has asked for votes, and only if no other method can bring them.
+        The rule applies only to a leader that has asked for votes, and only if no other method can bring them. It is
+        only suspected unless the server has asked all others, and sends as a leader.
         """
-        asked = self._candidacies.get((e.server, term))
-        voters = sorted(self._supporters[e.server, term] | {e.server})
-        if asked is not None and len(voters) <= self._cluster.n // 2 and not self._cluster.calls_other_methods:
-            message = (
-                f"server {e.server} sent as leader of term {term} at {time_of(e)}, when it had {len(voters)} of "
-                f"{self._cluster.n} votes for this term, from {voters} (section 5.2; Figure 2, Candidates)"
-            )
-            self._findings.report("leader without a majority", message, asked, e)
+        candidacy = e.server, term
+        voters = sorted({*self._supporters[candidacy], e.server})
+        if candidacy not in self._electors or len(voters) > self._cluster.n // 2 or self._cluster.calls_other_methods:
+            return
+        asked = self._candidacies.get(candidacy)
+        self._findings.report(
+            "leader without a majority",
+            f"server {e.server} {claim} at {time_of(e)}, when it had {len(voters)} of {self._cluster.n} votes for this "
+            f"term, from {voters} (section 5.2; Figure 2, Candidates)",
+            asked or e,
+            e,
+            question=self._ask_about_counting(term, e),
+            is_certain=asked is not None and type(e) is j.Sent,
+        )
+
+    def _ask_about_counting(self, term: int, e: j.Sent | j.Said) -> str:
+        supporters = self._supporters[e.server, term]
+        if late := self._late_votes.get((e.server, term)):
+            return f"did it count the vote for term {late.term} that arrived at {time_of(late.delivered)}?"
+        if e.server in supporters:
+            return "it had sent RequestVote to itself; did it count its own vote twice?"
+        if repeated := [voter for voter, votes in supporters.items() if votes > 1]:
+            return f"server {repeated[0]} had granted several of its requests; does it count each voter once?"
+        if type(e) is j.Said:
+            return "does GetState say so only when a majority has voted?"
+        return "does it count only granted votes, anew in each election, and wait for a majority?"
 
     def see_request(self, term: int, e: j.Sent) -> None:
         """Note a RequestVote."""
@@ -69,8 +91,11 @@ class Elections:
 
     def see_reply(self, call: RaftCall, reply: Message) -> None:
         """Note any reply to RequestVote. It may be a vote unless it is a plain refusal."""
+        candidate, newest = call.sent.server, self._cluster.term_sent[call.sent.server]
         if reply.votegranted is not False or reply.says_more:
-            self._supporters[call.sent.server, call.term].add(call.sent.to)
+            self._supporters[candidate, call.term][call.sent.to] += 1
+        if reply.votegranted and call.term < newest:
+            self._late_votes[candidate, newest] = call
 
     def see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate, term = call.sent.to, call.sent.server, call.term

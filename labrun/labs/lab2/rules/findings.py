@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labwatch import journal as j
-from labwatch.findings.finding import HINT, RULE, WARNING, Certainty, Finding
+from labwatch.findings.finding import HINT, WARNING, WRONG_STEP, Certainty, Finding
 
 EXTENDED_RULES = frozenset(
     {
@@ -57,7 +57,7 @@ class Findings:
     def report(self, rule: str, message: str, *events: j.Event, question: str = "", is_certain: bool = True) -> None:
         """Report a broken rule. The first and the last event contradict each other."""
         certainty: Certainty = "proved" if is_certain and rule not in self._ignored else "suspected"
-        self._add(Finding(message, question, kind=rule, family=RULE, certainty=certainty, events=events))
+        self._add(Finding(message, question, kind=rule, family=WRONG_STEP, certainty=certainty, events=events))
 
     def warn(self, kind: str, text: str, *events: j.Event, question: str = "", is_certain: bool = True) -> None:
         certainty: Certainty = "warning" if is_certain and kind not in self._ignored else "suspected"

@@ -33,10 +33,10 @@ class Logs:
         """Whether an entry has been sent or applied. A leader may crash before it sends its first one."""
         return bool(self._applied_first) or any(self.entries.values())
 
-    def report(self, rule: str, message: str, *events: j.Event, question: str = "") -> None:
+    def report(self, rule: str, message: str, *events: j.Event, question: str = "", is_certain: bool = True) -> None:
         """Report a broken rule that depends on indices."""
         if self.trusts_indices:
-            self._findings.report(rule, message, *events, question=question)
+            self._findings.report(rule, message, *events, question=question, is_certain=is_certain)
 
     def see_candidate(self, args: Message) -> None:
         if self.trusts_last_log_index is None and args.lastlogindex is not None:

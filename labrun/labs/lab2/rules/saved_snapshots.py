@@ -35,4 +35,5 @@ class SavedSnapshots:
                 f"server {e.server} replaced its saved snapshot up to index {newer} by one up to index {max(indices)} "
                 f"at {time_of(e)}; save a snapshot only if it is newer than the server's (Figure 13, rule 5)"
             )
-            self._findings.warn("older snapshot saved", text)
+            question = "do Snapshot and InstallSnapshot both ignore an older one?"
+            self._findings.warn("older snapshot saved", text, e, question=question)

@@ -14,8 +14,7 @@ class Storage:
         self._cluster = cluster
         self._logs = logs
         self._findings = findings
-        self._last_save: dict[int, int] = {}  # by server: the number of the last event that saved something new
-        self._saved: dict[int, int] = {}  # by server: the digest of what it saved last
+        self._last_save: dict[int, j.Saved] = {}  # by server: the last event that saved something new
         self._first_prevote: dict[int, int] = {}  # by term: the number of the first PreVote with it
 
     def see_prevote(self, term: int, e: j.Sent) -> None:
@@ -23,8 +22,15 @@ class Storage:
 
     def see_saved(self, e: j.Saved) -> None:
         # Dead instances count, too: the state for the next instance may be copied a moment after the crash.
-        if e.digest != self._saved.get(e.server):
-            self._last_save[e.server], self._saved[e.server] = e.number, e.digest
+        last = self._last_save.get(e.server)
+        if last is None or e.digest != last.digest:
+            self._last_save[e.server] = e
+
+    def _has_saved_since(self, server: int, number: int) -> bool:
+        return server in self._last_save and self._last_save[server].number >= number
+
+    def _context(self, server: int) -> list[j.Saved]:
+        return [self._last_save[server]] if server in self._last_save else []
 
     def check_vote(self, voter: int, candidate: int, term: int, began: j.Began, e: j.Delivered) -> None:
         """Figure 2, State: votedFor is "updated on stable storage before responding to RPCs".
@@ -32,14 +38,13 @@ class Storage:
         It is also safe to save only the term, and not to vote in a saved term after a restart. So it is enough if the
         voter has saved anything since it may know the term, perhaps from a PreVote with the term before the election's.
         """
-        if self._last_save.get(voter, 0) < min(
-            self._cluster.first_seen[term], self._first_prevote.get(term - 1, e.number)
-        ):
+        known = min(self._cluster.first_seen[term], self._first_prevote.get(term - 1, e.number))
+        if not self._has_saved_since(voter, known):
             message = (
                 f"server {voter} voted for {candidate} in term {term} at {time_of(e)} without saving its vote first; "
                 f"the request came at {time_of(began)} (Figure 2, State: updated before responding to RPCs)"
             )
-            self._findings.report("vote not saved", message, began, e)
+            self._findings.report("vote not saved", message, began, *self._context(voter), e)
 
     def check_entry(self, server: int, index: int, leader: Leader, began: j.Began, e: j.Delivered) -> None:
         """Figure 2, State: log[] is "updated on stable storage before responding to RPCs".
@@ -54,11 +59,11 @@ class Storage:
             or self._cluster.snapshot_of[server] >= index
         ):
             return
-        if self._last_save.get(server, 0) < self._logs.entries[index][entry.term].sent.number:
+        if not self._has_saved_since(server, self._logs.entries[index][entry.term].sent.number):
             other = ", or it has another entry at this index" if self._cluster.snapshot_of[server] else ""
             message = (
                 f"server {server} acknowledged entry {index} of term {entry.term} at {time_of(e)} without saving it "
                 f"first{other}; the request came at {time_of(began)} (Figure 2, State: updated before responding to "
                 "RPCs)"
             )
-            self._logs.report("entry not saved", message, began, e)
+            self._logs.report("entry not saved", message, began, *self._context(server), e)

@@ -1,7 +1,8 @@
 """Warnings about election timers (Figure 2, Followers): elections that a server starts without need, or puts off.
 
 None of this endangers safety, but each needless election interrupts the service. The solution's timeouts are unknown,
-so the warnings rely on the paper's shortest timeout, 150 ms, or on the timeouts that the server has shown.
+so the warnings rely on the paper's shortest timeout, 150 ms, or on the timeouts that the server has shown. On real
+threads, a delay can look like some of these mistakes, which are then only suspected.
 """
 
 from __future__ import annotations
@@ -119,15 +120,14 @@ class Timers:
 
     def see_not_leading(self, term: int, e: j.Said) -> None:
         """Note that GetState of a live instance has said that it does not lead."""
-        if term == self._timers[e.server].term and self._cluster.virtual and not self._cluster.calls_other_methods:
+        if term == self._timers[e.server].term and not self._cluster.calls_other_methods:
             self._check_leader(self._timers[e.server], "said that it does not lead", e)
 
     def _see_election(self, timer: _Timer, term: int, e: j.Sent) -> None:
         if not (timer.has_prevotes or self._cluster.calls_other_methods):
             self._check_heartbeats(timer, term, e)
-            if self._cluster.virtual:
-                self._check_vote(timer, term, e)
-                self._check_leader(timer, "started an election", e)
+            self._check_vote(timer, term, e)
+            self._check_leader(timer, "started an election", e)
         if timer.election is not None:
             timer.timeouts.append(e.time - timer.election.time)
         elif timer.reset is not None:
@@ -154,7 +154,8 @@ class Timers:
                 f"since {time_of(timer.first_heartbeat)}, last with a {call.sent.request.method} at {time_of(last)}; "
                 "reset the election timer at each request of the current leader (Figure 2, Followers)"
             )
-            self._findings.warn("needless election", text)
+            question = "does the thread that starts elections wait for the newest timeout?"
+            self._findings.warn("needless election", text, question=question)
 
     def _check_vote(self, timer: _Timer, term: int, e: j.Sent) -> None:
         """A follower starts no election right after "granting vote to candidate"."""
@@ -166,7 +167,7 @@ class Timers:
                 f"server {e.server} voted for {call.sent.server} at {time_of(vote)}, and started an election of its "
                 f"own at {time_of(e)}; reset the election timer when the server grants a vote (Figure 2, Followers)"
             )
-            self._findings.warn("needless election", text)
+            self._findings.warn("needless election", text, is_certain=self._cluster.virtual)
 
     def _check_leader(self, timer: _Timer, action: str, e: j.OfServer) -> None:
         """A leader goes on until it sees a newer term (section 5.2, Figure 4), or loses contact with its followers."""
@@ -178,7 +179,8 @@ class Timers:
                 f"{time_of(e)}, though its followers had answered and it had seen no newer term; a leader steps down "
                 "only for a newer term (Figure 4)"
             )
-            self._findings.warn("needless election", text)
+            question = "does a leader ignore its election timer, and keep its role for a message of its own term?"
+            self._findings.warn("needless election", text, question=question, is_certain=self._cluster.virtual)
 
     def _check_silence(self, timer: _Timer, call: RaftCall, e: j.Began) -> None:
         """Only the current leader and a granted vote reset the timer. A server may also wait for its own Calls."""
