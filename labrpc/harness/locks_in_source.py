@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import functools
-import linecache
-import re
 from itertools import islice
 from types import CodeType
 from typing import NamedTuple
 
-_PATH = r"[^\W\d][\w.]*"  # such as self.mu
-_WITH = re.compile(rf"with\s+({_PATH}(?:\s*,\s*{_PATH})*)\s*:")
-_CALL = re.compile(rf"({_PATH})\.(acquire|release)\(\)\s*(?:#.*)?")
+from labrpc.harness.source_files import blocks_of, read_source
 
 
 class LocksAtLine(NamedTuple):
@@ -24,34 +21,40 @@ class LocksAtLine(NamedTuple):
 
 @functools.lru_cache(maxsize=1024)
 def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
-    """The locks at an instruction of a function. Indentation tells which `with` statements its line is in."""
+    """The locks at an instruction of a function."""
     line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
-    *before, current = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : line or 0] or [""]
+    file = read_source(code.co_filename)
+    current = file.statement_at(line or 0, column or 0)
+    if current is None or (code.co_name.startswith("<") and code.co_name != "<module>"):  # a lambda may run anywhere
+        return LocksAtLine([], [], set())
+    around = list(file.around(current))
+    function = next((node for node in around[1:] if isinstance(node, ast.FunctionDef)), file.tree)
+    before = [node for node in ast.walk(function) if isinstance(node, ast.stmt) and _start(node) < _start(current)]
+    blocks = (block for node in around for block in blocks_of(node) if any(each in around for each in block))
+    in_same_blocks = {statement for block in blocks for statement in block}
     held: list[str] = []
     released: set[str] = set()
-    level = _indentation(current)
-    for text in reversed(before):
-        statement = text.strip()
-        if not statement or statement.startswith("#"):
-            continue
-        call = _CALL.fullmatch(statement)
-        if call and call[2] == "release":
-            released.add(call[1])
-        elif _indentation(text) < level or (call and _indentation(text) == level):
+    for statement in sorted(before, key=_start, reverse=True):
+        released.update(_called(statement, "release"))
+        if statement in (around if isinstance(statement, ast.With) else in_same_blocks):
             held += [path for path in _taken_by(statement) if path not in released]
-        level = min(level, _indentation(text))
-    taken = _taken_by(current.strip())
-    block = _WITH.match(current, _indentation(current))
-    in_body = block and (column or 0) >= block.end()  # as in `with self.mu: self.step()`
-    return LocksAtLine([], taken + held, released) if in_body else LocksAtLine(taken, held, released)
+    return LocksAtLine(_taken_by(current), held, released)
 
 
-def _taken_by(statement: str) -> list[str]:
-    if block := _WITH.match(statement):
-        return re.findall(_PATH, block[1])
-    call = _CALL.fullmatch(statement)
-    return [call[1]] if call and call[2] == "acquire" else []
+def _start(statement: ast.stmt) -> tuple[int, int]:
+    return statement.lineno, statement.col_offset
 
 
-def _indentation(text: str) -> int:
-    return len(text) - len(text.lstrip())
+def _taken_by(statement: ast.stmt) -> list[str]:
+    if isinstance(statement, ast.With):
+        locks = (item.context_expr for item in statement.items)
+        return [ast.unparse(lock) for lock in locks if isinstance(lock, ast.Name | ast.Attribute)]
+    return _called(statement, "acquire")
+
+
+def _called(statement: ast.stmt, method: str) -> list[str]:
+    """The lock of a statement such as `self.mu.acquire()`, or none."""
+    match statement:
+        case ast.Expr(ast.Call(func=ast.Attribute(value=lock, attr=name), args=[], keywords=[])) if name == method:
+            return [ast.unparse(lock)]
+    return []

@@ -149,7 +149,11 @@ class ItemRunner(ABC):
         rules = self.rules(failed=True)
         facts, causes = explain(self.execution, self.caught_warnings, rules.broken if rules else [], error)
         loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
-        others = self.which_half, loop and shown(loop.message), self.execution.findings.overload
+        others = (
+            self.which_half,
+            loop and shown(loop.message(self.execution.source())),
+            self.execution.findings.overload,
+        )
         return Explanation(facts, tuple(filter(None, (*others, *causes))))
 
     def _how_to_get_facts(self, error: BaseException | None) -> tuple[str, ...]:
@@ -255,7 +259,7 @@ class LabTestRunner(ItemRunner):
         if rules := self.rules(failed=False):
             self._warn_of_rules(rules)
         if self.execution.findings.busy_loop:
-            self.warn("busy loop", shown(self.execution.findings.busy_loop.message))
+            self.warn("busy loop", shown(self.execution.findings.busy_loop.message(self.execution.source())))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
             for cause in self.explain().causes:
                 self.print_line(f"    likely cause: {cause}")

@@ -13,16 +13,13 @@ from labrpc.harness.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of
-from labrun.watchers.locked_calls import line_of
 from labwatch import Broken, Journal
-from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock, Source
+from labwatch.source import Source
+from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock
 
 if TYPE_CHECKING:
     from labrun.labs.lab2.model.trial_index import Evidence, ServiceEvidence, TrialIndex
-    from labrun.solution.locate import Solution
     from labrun.trials.trial_run import TrialRun
-
-MAX_FILES = 100  # of a solution, in which the diagnoses look for lines
 
 
 class Explanation(NamedTuple):
@@ -95,31 +92,31 @@ def _evidence(
 ) -> Evidence:
     from labrun.labs.lab2.model.trial_index import Evidence
 
+    source, call = run.source(error), run.findings.locked_call
     return Evidence(
         journal,
-        Source(run.solution.likely_files()[:MAX_FILES]),
-        call=run.findings.locked_call,
+        source.pieces[0],
+        call=call and call._replace(line=source.line(*call.line[:3])),
         self_deadlocks=[
-            SelfDeadlock(thread, lock, line_of(at), line_of(held))
+            SelfDeadlock(thread, lock, _line_of(source, at), _line_of(source, held))
             for thread, lock, at, held in run.findings.self_deadlocks
         ],
-        complaints=[complaint for w in seen if (complaint := _complaint(w)) is not None],
+        complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
         broken=broken,
-        error=None if error is None else _raised(error),
+        error=None if error is None else _raised(source, error),
         failure=kind_of(error),
         holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
         threads=run.trial.threads if run.trial else (),
-        service=_service_evidence(run.service, run.trial) if run.service and run.trial else None,
+        service=_service_evidence(source.pieces[1], run.trial) if run.service and run.trial else None,
         has_busy_loop=run.findings.busy_loop is not None,
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
     )
 
 
-def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
+def _service_evidence(source: Source, trial: Any) -> ServiceEvidence:
     """`trial` is a Trial of kvraft.config."""
     from labrun.labs.lab2.model.trial_index import ServiceEvidence
 
-    source = Source(service.likely_files()[:MAX_FILES])
     evidence = ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
     evidence.unexpected_key = trial.unexpected_key
     if trial.judgement and trial.judgement.verdict == "illegal":
@@ -127,25 +124,30 @@ def _service_evidence(service: Solution, trial: Any) -> ServiceEvidence:
     return evidence
 
 
-def _raised(error: BaseException) -> Raised:
+def _line_of(source: Source, place: Any) -> Line:
+    """Convert a Place, or the file, line and function that an isolated server has sent."""
+    return source.line(*(place if isinstance(place, tuple | list) else (place.file, place.line, place.function)))
+
+
+def _raised(source: Source, error: BaseException) -> Raised:
     """Describe an exception, or the exception that ended a thread and thus the trial."""
     if getattr(error, "cause", "") == "died" and error.__cause__ is not None:
         error = error.__cause__
     lines = [
-        Line(Path(frame.f_code.co_filename).name, number, frame.f_code.co_name)
+        source.line(frame.f_code.co_filename, number, frame.f_code.co_name)
         for frame, number in traceback.walk_tb(error.__traceback__)
         if is_of_program(frame)
     ]
     return Raised(describe_exception(error), lines[-1] if lines else None)
 
 
-def _complaint(w: warnings.WarningMessage) -> Complaint | None:
+def _complaint(source: Source, w: warnings.WarningMessage) -> Complaint | None:
     """Convert a warning of labgob; None for others. Each simulated world has its own copy of the warning's class."""
     message = w.message
     if type(message).__name__ != "LabgobWarning":
         return None
     kind, cls, field = (getattr(message, name, "") for name in ("kind", "cls", "field"))
-    return Complaint(kind, cls, field, Line(Path(w.filename).name, w.lineno))
+    return Complaint(kind, cls, field, source.line(w.filename, w.lineno))
 
 
 if not TYPE_CHECKING:  # mypy would accept any name

@@ -10,6 +10,8 @@ from types import CodeType, ModuleType
 from labsim import World
 from labsim.race.added_names import add_builtins
 from labwatch import Journal
+from labwatch.source import Source
+from labwatch.state.coverage import add_marks
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
 
@@ -17,8 +19,8 @@ from labwatch.state.recorder import Recorder
 class TrialRecorder(Recorder):
     """`is_solution` tells from the path of a file whether to instrument it."""
 
-    def __init__(self, is_solution: Callable[[str], bool], since: float, until: float | None) -> None:
-        super().__init__(since, until)
+    def __init__(self, source: Source, is_solution: Callable[[str], bool], since: float, until: float | None) -> None:
+        super().__init__(source, since, until)
         self._is_solution = is_solution
 
     def begin(self, world: World) -> Journal:
@@ -36,6 +38,7 @@ class TrialRecorder(Recorder):
             from labsim.race.instrument import instrument_tree
 
             instrument_tree(tree)
+        add_marks(tree)
         add_hooks(tree)
         add_builtins(module, self.prepare(module, path))
         return compile(tree, path, "exec", dont_inherit=True)

@@ -7,6 +7,7 @@ trial.findings, trial.journal        # for the report
 
 from __future__ import annotations
 
+import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
@@ -24,6 +25,7 @@ from labrun.watchers.busy_loops import BusyLoop
 from labrun.watchers.rule_check import RuleCheck
 from labsim.race.report import Race
 from labwatch import Journal
+from labwatch.source import Source
 from labwatch.source.lines import CallSite
 from raft.config import Config, Observer, Trial
 
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
     from labwatch.state.recording import Part, Recording
 
 __tracebackhide__ = True
+
+MAX_FILES = 100  # of a solution, in which explanations look for lines
 
 
 class RaceFound(Exception):
@@ -110,6 +114,15 @@ class TrialRun(ABC):
     def harness(self) -> tuple[str, ...]:
         """The names of the modules that a solution must not change."""
         return harness_of(self.lab)
+
+    def source(self, error: BaseException | None = None) -> Source:
+        """Index the source of the solutions. The recording, or else the stacks, tell which lines have run."""
+        places = [place for thread in (self.trial.threads if self.trial else ()) for place in thread.stack]
+        seen = [(place.file, place.line) for place in places]
+        for raised in filter(None, (error, error and error.__cause__)):
+            seen += [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(raised.__traceback__)]
+        files = (solution.likely_files()[:MAX_FILES] for solution in self.solutions)
+        return Source(*files, ran=self.recording.ran if self.recording else None, seen=seen)
 
     def run(self, test: LabTest | None = None) -> None:
         """Run the test. Raises what the test raises, and then RaceFound or PaperBroken."""

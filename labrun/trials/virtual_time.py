@@ -110,7 +110,7 @@ class VirtualTrial(WorldTrial):
         from labrun.trials.trial_recorder import TrialRecorder  # takes time, and passing trials do without
 
         self.keep_journal = True
-        self._recorder = recorder = TrialRecorder(self._is_recorded, *self.window)
+        self._recorder = recorder = TrialRecorder(self.source(), self._is_recorded, *self.window)
         try:
             yield
         finally:

@@ -20,12 +20,15 @@ import traceback
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from pathlib import Path
 from types import FrameType
-from typing import NamedTuple, Self
+from typing import TYPE_CHECKING, NamedTuple, Self
 
 from labrpc.harness.frames import copy_frames
+from labrpc.harness.source_files import read_source
 from labsim.scheduler.spin_watchdog import in_debugger
+
+if TYPE_CHECKING:
+    from labwatch.source import Source
 
 INTERVAL = 0.05  # s of a pause between two samples
 PERIOD = 6  # pauses between two readings of the threads' processor times
@@ -44,22 +47,15 @@ Place = tuple[str, int]  # a file and a line
 class BusyLoop(NamedTuple):
     """The `while` of a loop that never waits."""
 
-    file: str  # without its folder
+    file: str
     line: int
     function: str
 
-    @property
-    def message(self) -> str:
+    def message(self, source: Source) -> str:
         return (
-            f"the loop at {self.file}:{self.line}, in {self.function}, never waits: it uses all processor time, and "
+            f"the loop at {source.line(*self)}, in {self.function}, never waits: it uses all processor time, and "
             "other threads hardly get to run. Add time.sleep(0.01) outside the lock, or wait for a Condition"
         )
-
-
-class _Loop(NamedTuple):
-    start: BusyLoop
-    last_line: int
-    may_sleep: bool
 
 
 def loop_around(places: Iterable[Place]) -> BusyLoop | None:
@@ -67,24 +63,14 @@ def loop_around(places: Iterable[Place]) -> BusyLoop | None:
 
     Of nested loops it is the outermost one without a sleep, or else the outermost one that may skip its sleep.
     """
-    loops = [loop for file, line in places for loop in _loops_in(file) if loop.start.line <= line <= loop.last_line]
-    return min(reversed(loops), key=lambda loop: loop.may_sleep).start if loops else None
-
-
-@functools.cache
-def _loops_in(file: str) -> list[_Loop]:
-    """The `while` loops in the functions of a file, inner ones first, except those that sleep in every round."""
-    try:
-        tree = ast.parse(Path(file).read_bytes())
-    except (OSError, SyntaxError, ValueError, RecursionError):
-        return []
-    functions = (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef))  # outer ones first
-    names = {node: f.name for f in functions for node in ast.walk(f) if isinstance(node, ast.While)}
-    return [
-        _Loop(BusyLoop(Path(file).name, node.lineno, name), node.end_lineno or 0, any(map(_is_sleep, ast.walk(node))))
-        for node, name in sorted(names.items(), key=lambda item: -item[0].lineno)
-        if not _always_sleeps(node)
-    ]
+    loops = []
+    for path, line in places:
+        file = read_source(path)
+        statement = file.statement_at(line)
+        for node in file.around(statement) if statement else ():
+            if isinstance(node, ast.While) and file.nodes[node] and not _always_sleeps(node):
+                loops.append((any(map(_is_sleep, ast.walk(node))), BusyLoop(path, node.lineno, file.nodes[node])))
+    return min(reversed(loops), key=lambda loop: loop[0])[1] if loops else None
 
 
 def _is_sleep(node: ast.AST) -> bool:

@@ -8,12 +8,10 @@ calls.found    # the first such Call, or None
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 from types import FrameType
-from typing import Any
 
 from labrpc import Request
-from labrpc.harness.threads import Place, held_at
+from labrpc.harness.threads import held_at
 from labrun.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 
@@ -41,7 +39,7 @@ class LockedCalls:
         held = held_at(frame)
         drop_copies(frame)
         if held:
-            line = line_of(Place(frame.f_code.co_qualname, frame.f_code.co_filename, frame.f_lineno))
+            line = Line(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
             self.found = CallSite(request.method, line, server, held)
 
 
@@ -52,9 +50,3 @@ def _caller(frame: FrameType | None) -> FrameType | None:
     while frame is not None and frame.f_globals.get("__name__") == "labrpc":
         frame = frame.f_back
     return None if frame is None or frame.f_globals.get("__tracebackhide__") else frame
-
-
-def line_of(place: Any) -> Line:
-    """Convert a Place, or the file, line and function that an isolated server has sent."""
-    file, line, function = place if isinstance(place, (tuple, list)) else (place.file, place.line, place.function)
-    return Line(Path(file).name, line, function)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from labwatch.facts.code import Variable
 from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
 from labwatch.findings.fact import Fact, describe_place
+from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
 
@@ -78,7 +78,7 @@ def _request(state: StateIndex, raised: Raise) -> str:
         for value in objects:
             if has_reply or value.cls.endswith(("Args", "Request")):
                 fields = (f"{name}={value_text(part, 24)}" for name, part in value.fields.items())
-                lines = state.code.constructions(value.cls)
+                lines = state.source.calls_of(value.cls)
                 is_own = len(lines) == 1 and state.calls_at(raised.origin)[0] is None  # not one that it handles
                 made = f"; {value.cls} is built {describe_place(lines)}" if is_own else ""
                 return f"{value.cls}({', '.join(fields)}){made}"

@@ -13,8 +13,8 @@ from itertools import islice
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.facts.code import Code, Variable
 from labwatch.findings.fact import Fact, describe_change, describe_place
+from labwatch.source.code import Code, Variable
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
@@ -64,6 +64,7 @@ class StateIndex:
     def __init__(self, recording: Recording, trial: TrialIndex) -> None:
         self.recording = recording
         self.trial = trial
+        self.source = trial.source.whole
         self.events = {event.number: event for event in trial.evidence.journal.events}
         self.failure = next((event for event in self.events.values() if isinstance(event, j.Failed)), None)
         self.end = self.failure.time if self.failure else trial.end  # s
@@ -85,8 +86,7 @@ class StateIndex:
 
     @functools.cached_property
     def code(self) -> Code:
-        evidence = self.trial.evidence
-        return Code(evidence.source, *([evidence.service.source] if evidence.service else []))
+        return Code(self.source)
 
     @functools.cached_property
     def steps(self) -> list[Step]:
@@ -207,7 +207,7 @@ class StateIndex:
         text += f", with {', '.join(values)}" if values else ""
         text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
         return Fact(
-            decision.time, decision.owner, text, (self.code.outside_lambda(decision.line),), decision.changes - 0.5
+            decision.time, decision.owner, text, (self.source.outside_lambda(decision.line),), decision.changes - 0.5
         )
 
     def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
@@ -286,7 +286,7 @@ class StateIndex:
         before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
         helpers = {helper for line in before for helper in self.code.helpers(line)}
         by_time = sorted((decision for (decision,) in last.values()), key=lambda decision: decision.time)
-        in_helpers = [d for d in by_time if self.code.outside_lambda(d.line).function in helpers]
+        in_helpers = [d for d in by_time if self.source.outside_lambda(d.line).function in helpers]
         waiting = [
             decision for decision in in_helpers[-1:] if self.code.is_wait(decision.line) and not decision.outcome
         ]
@@ -301,7 +301,7 @@ class StateIndex:
             found += [decisions for decisions, needed in met if all(d.outcome != needed for d in decisions)][:1]
             if not met and line.function != "__init__":
                 unreached.add(line.function)
-        callers = [line for function in sorted(unreached) for line in self.code.uses(function)]
+        callers = [line for function in sorted(unreached) for line in self.source.uses(function)]
         if not found and callers and depth:
             return self._obstacle(callers, recent, depth - 1)
         return max(found, key=lambda decisions: decisions[-1].time, default=[])

@@ -1,28 +1,30 @@
-"""Python pitfalls that can be recognised in a solution's source, without running it.
+"""Python pitfalls that can be recognised in a solution's source.
 
-A pattern may be harmless where it stands. So a diagnosis combines it with its effect in the trial
-(labrun.labs.lab2.diagnoses.pitfalls).
+Each search yields only lines that have run, or without a recording lines that may have run (Source.executed). A pattern
+may be harmless where it stands, so a diagnosis combines it with its effect in the trial.
 """
 
 from __future__ import annotations
 
 import ast
+import functools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from itertools import pairwise
 
-from labwatch.messages import plainly
-from labwatch.source.lines import Line, Source
+from labrpc.harness.source_files import name_of
+from labwatch.source.index import Source
+from labwatch.source.lines import Line
 
 
 def lost_replies(source: Source, handler: str) -> Iterator[tuple[Line, str]]:
     """The lines on which an RPC handler fills another object than the reply that it receives, and how it does that."""
-    for function, head in source.functions(handler):
+    for function, _ in source.functions(handler):
         parameters = [argument.arg for argument in function.args.args]
         reply = parameters[2] if len(parameters) == 3 else ""
-        for node in _own_nodes(function):
-            line = head.of(node)
+        for node, line in source.executed(ast.Return, ast.Name, inside=function):
             if isinstance(node, ast.Return) and node.value and not isinstance(node.value, ast.Constant):
-                if _name(node.value) != reply:
+                if name_of(node.value) != reply:
                     yield line, "returns a value"
             elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store) and node.id == reply:
                 yield line, f"assigns a new object to `{reply}`"
@@ -30,44 +32,55 @@ def lost_replies(source: Source, handler: str) -> Iterator[tuple[Line, str]]:
 
 def late_bindings(source: Source) -> Iterator[tuple[Line, str]]:
     """Functions in a loop or comprehension that read its variable when they run: then it may have changed."""
-    for loop, at in source.nodes:
-        match loop:
-            case ast.For():
-                targets, parts = [loop.target], list[ast.AST](loop.body)
-            case ast.ListComp() | ast.SetComp() | ast.GeneratorExp() | ast.DictComp():
-                targets = [generator.target for generator in loop.generators]
-                parts = [loop.value if isinstance(loop, ast.DictComp) else loop.elt]
-            case _:
-                continue
-        variables = {node.id for target in targets for node in ast.walk(target) if isinstance(node, ast.Name)}
-        for node in (inner for part in parts for inner in ast.walk(part)):
-            if isinstance(node, (ast.Lambda, ast.FunctionDef)):
-                own = {a.arg for a in (*node.args.args, *node.args.kwonlyargs)}
-                body = node.body if isinstance(node.body, list) else [node.body]
-                read = {name.id for part in body for name in ast.walk(part) if isinstance(name, ast.Name)}
-                for variable in sorted(read & variables - own):
-                    yield at.of(node), variable
+    for function, line in source.executed(ast.Lambda, ast.FunctionDef):
+        assert isinstance(function, ast.Lambda | ast.FunctionDef)
+        around = list(source.around(function))
+        targets = [target for inner, loop in pairwise(around) for target in _targets(loop, inner)]
+        own = {argument.arg for argument in (*function.args.args, *function.args.kwonlyargs)}
+        body = function.body if isinstance(function.body, list) else [function.body]
+        for variable in sorted(_names_in(*body) & _names_in(*targets) - own):
+            yield line, variable
+
+
+def _targets(loop: ast.AST, part: ast.AST) -> list[ast.expr]:
+    """The variables of a loop or comprehension, if it executes this part of it in each round."""
+    if isinstance(loop, ast.For):
+        return [loop.target] if part in loop.body else []
+    generators = getattr(loop, "generators", [])
+    return [] if part in generators else [generator.target for generator in generators]
+
+
+def _names_in(*nodes: ast.AST) -> set[str]:
+    return {name.id for node in nodes for name in ast.walk(node) if isinstance(name, ast.Name)}
 
 
 def long_waits(source: Source, seconds: float) -> Iterator[tuple[Line, float]]:
     """Calls of `sleep` and `wait` that take at least so long, as far as constants tell, and their least duration."""
-    constants = {file: _constants(source, file) for file in {line.file for _, line in source.nodes}}
-    for node, line in source.nodes:
-        if isinstance(node, ast.Call) and _name(node.func) in ("sleep", "wait"):
-            arguments = [*node.args, *(k.value for k in node.keywords if k.arg == "timeout")]
-            least = _least(arguments[0], constants[line.file]) if arguments else None
-            if least is not None and least >= seconds:
-                yield line, least
+    constants_in = functools.cache(functools.partial(_constants, source))
+    for call, line in executed_calls(source, "sleep", "wait"):
+        arguments = [*call.args, *(k.value for k in call.keywords if k.arg == "timeout")]
+        least = _least(arguments[0], constants_in(line.file)) if arguments else None
+        if least is not None and least >= seconds:
+            yield line, least
 
 
 def _constants(source: Source, file: str) -> dict[str, float]:
     """The least value of each variable and attribute to which a file assigns only numbers."""
     values: dict[str, list[float | None]] = defaultdict(list)
-    for node, line in source.nodes:
-        if isinstance(node, (ast.Assign, ast.AnnAssign)) and node.value and line.file == file:
-            for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-                values[_name(target)].append(_least(node.value, {}))
+    for name, value, line in _assignments(source):
+        if line.file == file:
+            values[name].append(_least(value, {}))
     return {name: min(v for v in of if v is not None) for name, of in values.items() if name and None not in of}
+
+
+def _assignments(source: Source) -> Iterator[tuple[str, ast.expr, Line]]:
+    """The executed assignments to variables and attributes, each with the name and the value."""
+    for node, line in source.executed(ast.Assign, ast.AnnAssign):
+        match node:
+            case ast.Assign(targets=targets, value=value):
+                yield from ((name_of(target), value, line) for target in targets)
+            case ast.AnnAssign(target=target, value=ast.expr() as value):
+                yield name_of(target), value, line
 
 
 def _least(node: ast.AST, constants: Mapping[str, float]) -> float | None:
@@ -76,19 +89,19 @@ def _least(node: ast.AST, constants: Mapping[str, float]) -> float | None:
         case ast.Constant(value=int() | float() as value) if not isinstance(value, bool):
             return float(value)
         case ast.Name() | ast.Attribute():
-            return constants.get(_name(node))
-        case ast.Call(func=function, args=[first, *_]) if _name(function) in ("uniform", "randint", "randrange"):
+            return constants.get(name_of(node))
+        case ast.Call(func=function, args=[first, *_]) if name_of(function) in ("uniform", "randint", "randrange"):
             return _least(first, constants)
     return None
 
 
 def unreleased_locks(source: Source) -> Iterator[tuple[str, Line, Line]]:
     """Each lock that a function acquires and releases, but not before a certain return; with both lines."""
-    for function, head in source.functions():
-        released = _released(function)
+    for function, _ in source.executed(ast.FunctionDef):
+        released, returns = _released(function), dict(source.executed(ast.Return, inside=function))
         for statement, held in _returns(function.body, {}):
-            for lock in held.keys() & released:
-                yield lock, head.of(held[lock]), head.of(statement)
+            if statement in returns:
+                yield from ((lock, source.lines[held[lock]], returns[statement]) for lock in held if lock in released)
 
 
 def _returns(body: list[ast.stmt], held: dict[str, ast.stmt]) -> Iterator[tuple[ast.Return, dict[str, ast.stmt]]]:
@@ -118,93 +131,52 @@ def _released(*nodes: ast.AST) -> set[str]:
 
 def called_targets(source: Source) -> Iterator[tuple[Line, str]]:
     """`Thread(target=f(x))`, which calls `f` before the thread starts. (`f` may rightly return a function.)"""
-    for node, line in source.nodes:
-        if isinstance(node, ast.Call) and _name(node.func) in ("Thread", "submit", "Timer"):
-            for argument in (*node.args[:1], *(k.value for k in node.keywords if k.arg == "target")):
-                if isinstance(argument, ast.Call):
-                    yield line, _name(argument.func)
+    for call, line in executed_calls(source, "Thread", "submit", "Timer"):
+        for argument in (*call.args[:1], *(k.value for k in call.keywords if k.arg == "target")):
+            if isinstance(argument, ast.Call):
+                yield line, name_of(argument.func)
 
 
 def unstarted_threads(source: Source) -> Iterator[Line]:
     """Lines that create a Thread and drop it, or that create one in a solution without any `.start`."""
-    starts = source.reads("start")
-    for node, line in source.nodes:
-        call = node.value if isinstance(node, ast.Expr) else None if starts else node
-        if isinstance(call, ast.Call) and _name(call.func) == "Thread":
-            yield line
+    dropped = {statement.value for statement in source.nodes(ast.Expr)}
+    has_start = bool(source.reads("start"))
+    return (line for call, line in executed_calls(source, "Thread") if call in dropped or not has_start)
 
 
 def uncancelled_timers(source: Source) -> Iterator[Line]:
-    """Lines that create a Timer, in a solution without any `.cancel`."""
-    for node, line in source.nodes if not source.reads("cancel") else ():
-        if isinstance(node, ast.Call) and _name(node.func) == "Timer":
-            yield line
+    """Lines that create a Timer, in a solution without any `.cancel` in live code."""
+    if not any(map(source.is_live, source.attributes("cancel"))):
+        yield from (line for _, line in executed_calls(source, "Timer"))
 
 
 def bare_decodes(source: Source) -> Iterator[Line]:
     """Lines with `Decode(list)`."""
-    for node, line in source.nodes:
-        match node:
-            case ast.Call(func=ast.Attribute(attr="Decode"), args=[ast.Name(id="list")]):
-                yield line
-
-
-def unbounded_decrements(source: Source) -> Iterator[tuple[Line, int]]:
-    """Lines like `nextIndex[i] -= 2` that no other assignment to nextIndex follows in their function, and the step."""
-    last: dict[tuple[str, str], tuple[ast.AST, Line]] = {}  # by file and function
-    for node, line in source.nodes:
-        if isinstance(node, (ast.Assign, ast.AugAssign)):
-            target = node.targets[0] if isinstance(node, ast.Assign) else node.target
-            if isinstance(target, ast.Subscript) and plainly(_name(target.value)) == "nextindex":
-                last[line.file, line.function] = node, line
-    for node, line in last.values():
-        match node:
-            case ast.AugAssign(op=ast.Sub(), value=ast.Constant(value=int(step))):
-                yield line, step
-
-
-def pauses_in_with(source: Source) -> Iterator[Line]:
-    """Lines with `sleep` or `applyCh.put` in the body of a `with`, most likely of a lock."""
-    for block, at in source.nodes:
-        for node in _own_nodes(block) if isinstance(block, ast.With) else ():
-            called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
-            if called.endswith(("sleep", "applyCh.put")):
-                yield at.of(node)
+    return (line for call, line in executed_calls(source, "Decode") if list(map(ast.unparse, call.args)) == ["list"])
 
 
 def waits_with_lock(source: Source) -> Iterator[tuple[Line, str]]:
     """Lines that sleep, or wait for an Event, a queue or a future, in the body of a `with` of a lock; and the lock."""
     made: dict[str, set[str]] = defaultdict(set)  # by class: the variables and attributes that hold its objects
-    for node, _ in source.nodes:
-        match node:
-            case ast.Assign(targets=[target], value=ast.Call(func=cls)) | ast.AnnAssign(target, _, ast.Call(func=cls)):
-                made[_name(cls)].add(_name(target))
+    for name, value, _ in _assignments(source):
+        if isinstance(value, ast.Call):
+            made[name_of(value.func)].add(name)
     locks = made["Lock"] | made["RLock"] | made["Condition"]
-    for block, at in source.nodes:
-        items = [item.context_expr for item in block.items] if isinstance(block, ast.With) else []
-        held = next((ast.unparse(item) for item in items if _name(item) in locks), "")
-        for node in _own_nodes(block) if held and not _released(block) else ():
-            if isinstance(node, ast.Call) and _blocks(node, events=made["Event"] - locks):
-                yield at.of(node), held
+    for block, _ in source.executed(ast.With):
+        held = [ast.unparse(item.context_expr) for item in block.items if name_of(item.context_expr) in locks]
+        if held and not _released(block):
+            calls = source.executed(ast.Call, inside=block)
+            yield from ((line, held[0]) for call, line in calls if _blocks(call, events=made["Event"] - locks))
 
 
 def _blocks(call: ast.Call, events: set[str]) -> bool:
     """Whether a call waits without releasing a lock. `events` are the names of Events."""
     match call.func:
         case ast.Attribute(value=event, attr="wait"):
-            return _name(event) in events
+            return name_of(event) in events
         case ast.Attribute(attr="get" | "result"):
             return not call.args and all(keyword.arg == "timeout" for keyword in call.keywords)
-    return _name(call.func) == "sleep"
-
-
-def invalid_messages(source: Source) -> Iterator[Line]:
-    """Lines that construct an ApplyMsg from keywords, without CommandValid and SnapshotValid."""
-    for node, line in source.nodes:
-        match node:
-            case ast.Call(func=function, args=[], keywords=[_, *_] as given) if _name(function) == "ApplyMsg":
-                if {keyword.arg for keyword in given}.isdisjoint(("CommandValid", "SnapshotValid", None)):
-                    yield line
+    return name_of(call.func) == "sleep"
 
 
 def untyped_fields(source: Source) -> Iterator[tuple[Line, str, str, object]]:
@@ -212,24 +184,16 @@ def untyped_fields(source: Source) -> Iterator[tuple[Line, str, str, object]]:
 
     Yields the line, the class, the name and the value.
     """
-    for cls, at in source.nodes:
-        if not isinstance(cls, ast.ClassDef):
-            continue
+    for cls, _ in source.executed(ast.ClassDef):
         decorators = [node.func if isinstance(node, ast.Call) else node for node in cls.decorator_list]
-        for statement in cls.body if "dataclass" in map(_name, decorators) else ():
+        if "dataclass" not in map(name_of, decorators):
+            continue
+        for statement in cls.body:
             match statement:
                 case ast.Assign(targets=[ast.Name(id=name)], value=ast.Constant(value=value)):
-                    yield at.of(statement), cls.name, name, value
+                    yield source.lines[statement], cls.name, name, value
 
 
-def _name(node: ast.AST) -> str:
-    """The last part of a name such as `time.sleep`."""
-    return node.attr if isinstance(node, ast.Attribute) else node.id if isinstance(node, ast.Name) else ""
-
-
-def _own_nodes(function: ast.AST) -> Iterator[ast.AST]:
-    """The nodes of a function, without those of functions in it."""
-    for child in ast.iter_child_nodes(function):
-        yield child
-        if not isinstance(child, (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)):
-            yield from _own_nodes(child)
+def executed_calls(source: Source, *names: str) -> Iterator[tuple[ast.Call, Line]]:
+    """The executed calls of the functions, methods or classes with these names."""
+    return ((call, line) for call, line in source.executed(ast.Call) if name_of(call.func) in names)

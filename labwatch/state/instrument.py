@@ -23,13 +23,10 @@ import ast
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
+from labwatch.source.code import CHANGING_METHODS
+
 PREFIX = "_labsim_state_"  # of all added names. labsim.race.added_names hides those with `_labsim_`
 
-CHANGING_METHODS = {
-    "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
-    "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove", "reverse", "rotate", "setdefault",
-    "sort", "subtract", "symmetric_difference_update", "update",
-}  # fmt: skip
 _CHANGING_FUNCTIONS = {  # of their first argument
     "delattr", "heapify", "heappop", "heappush", "heappushpop", "heapreplace", "insort", "insort_left", "insort_right",
     "setattr", "shuffle", "_labsim_delattr", "_labsim_setattr",

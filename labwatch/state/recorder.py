@@ -1,6 +1,6 @@
 """Record the changes in the servers' fields while a trial runs in virtual time.
 
-    recorder = Recorder(since, until)
+    recorder = Recorder(source, since, until)
     journal = recorder.start(clock, current_thread)
     add_hooks(tree); recorder.prepare(module, path)     # for each module of the solution; returns its hooks
     Trial(recorder.following("raft", Make), seed, out, journal) ...
@@ -14,7 +14,6 @@ from __future__ import annotations
 import functools
 import inspect
 import math
-import os
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -22,7 +21,7 @@ from types import FrameType, ModuleType
 from typing import Any, TypeVar, cast
 
 from labwatch import journal as j
-from labwatch.source.lines import Line
+from labwatch.source import Line, Source
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import PREFIX
 from labwatch.state.recording import Alias, Change, Decision, Origin, Owner, Part, Put, Raise, Recording
@@ -61,10 +60,10 @@ def _guarded(method: F) -> F:
 class Recorder:
     """Records one trial, from `since` to `until`, in seconds of the journal."""
 
-    def __init__(self, since: float = 0.0, until: float | None = None) -> None:
+    def __init__(self, source: Source, since: float = 0.0, until: float | None = None) -> None:
         self.recording = Recording(since, until)
         self._modules: set[str] = set()  # the solution's, by name
-        self._files: dict[str, str] = {}  # the solution's: their names by their paths
+        self._source = source
         self._lines: dict[tuple[int, int], Line] = {}  # by the id of the code and the offset of an instruction
         self._inspector = Inspector(self._modules.__contains__)
         self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
@@ -86,11 +85,11 @@ class Recorder:
     def prepare(self, module: ModuleType, path: str) -> dict[str, object]:
         """Note a module of the solution, and return the hooks that labwatch.state.instrument calls in it."""
         self._modules.add(module.__name__)
-        self._files[path] = os.path.basename(path)
         hooks = {
             name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "waited", "raised")
         }
-        return {PREFIX + name: hook for name, hook in (hooks | {"Exception": Exception}).items()}
+        hooks |= {"Exception": Exception, "ran": self.recording.ran.setdefault(path, set()).add}
+        return {PREFIX + name: hook for name, hook in hooks.items()}
 
     def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
         """Wrap Make, StartKVServer or MakeClerk, so that the fields of its results are recorded."""
@@ -294,7 +293,7 @@ class Recorder:
         left = MAX_STACK
         while frame is not None and left:
             code = frame.f_code
-            if code.co_filename in self._files and (left == MAX_STACK or code.co_flags & _WRAPPER != _WRAPPER):
+            if code.co_filename in self.recording.ran and (left == MAX_STACK or code.co_flags & _WRAPPER != _WRAPPER):
                 left -= 1
                 yield frame
             frame = frame.f_back
@@ -303,7 +302,7 @@ class Recorder:
         code = frame.f_code
         line = self._lines.get(key := (id(code), frame.f_lasti))
         if line is None:
-            line = self._lines[key] = Line(self._files[code.co_filename], frame.f_lineno, code.co_name)
+            line = self._lines[key] = self._source.line(code.co_filename, frame.f_lineno, code.co_name)
         return line
 
 

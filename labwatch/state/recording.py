@@ -148,17 +148,13 @@ class Recording:
     origins: dict[int, Origin] = field(default_factory=dict)  # of the journal's events, by their numbers
     starts: dict[int, Origin] = field(default_factory=dict)  # where each thread was started, by its number
     aliases: list[Alias] = field(default_factory=list)  # all that existed at some time, once for each pair of paths
+    ran: dict[str, set[tuple[int, int]]] = field(default_factory=dict)  # in the whole trial; see Source
     raised: Raise | None = None  # of the exception that ended the trial
     error: Exception | None = None  # an internal error that ended the recording
 
     @property
     def owners(self) -> list[Owner]:
         return list(dict.fromkeys(change.owner for change in self.changes))
-
-    def owner_at(self, server: int, time: float, part: Part = "raft") -> Owner | None:
-        """Return the server's newest instance at a time, even if it has crashed; None before its first start."""
-        owners = (change.owner for change in reversed(self.changes_until(time)))
-        return next((owner for owner in owners if owner[:2] == (part, server)), None)
 
     def changes_until(self, time: float) -> list[Change]:
         return self.changes[: bisect_right(self.changes, time, key=lambda change: change.time)]

@@ -49,7 +49,7 @@ from labrun.labs.lab2.model.server_roles import ServerRoles
 from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labwatch import journal as j
 from labwatch.messages import unsent
-from labwatch.source.lines import Source
+from labwatch.source import Source
 from labwatch.state.recording import Change
 from labwatch.views.watched_fields import describe_change
 

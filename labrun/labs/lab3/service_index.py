@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING, Any
 
 import labgob
 from labrun.labs.lab2.model.trial_index import ServiceEvidence, TrialIndex
+from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
 from labwatch.source.lines import Line
-from labwatch.source.service_places import ServicePlaces
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall

@@ -64,7 +64,7 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
         for _ in range(2 * MIN_SAMPLES):
             threading.Event().wait(0.001)
             sampler.sample(copy_frames(thread.ident for thread in threading.enumerate()))
-    assert sampler.found == (BusyLoop("mine.py", 5, "ticker") if is_busy else None)
+    assert sampler.found == (BusyLoop(str(file), 5, "ticker") if is_busy else None)
 
 
 def test_loop_is_found_although_it_often_waits_in_thread_start(tmp_path: Path) -> None:
@@ -76,7 +76,7 @@ def test_loop_is_found_although_it_often_waits_in_thread_start(tmp_path: Path) -
     starting = SimpleNamespace(f_code=threading.Event.wait.__code__, f_lineno=1, f_globals={}, f_back=start)
     for frame in [computing, starting] * MIN_SAMPLES:
         sampler.sample({1: frame})
-    assert sampler.found == BusyLoop("mine.py", 2, "ticker")
+    assert sampler.found == BusyLoop(str(file), 2, "ticker")
 
 
 def test_only_a_thread_that_keeps_using_most_of_the_time_is_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -104,7 +104,7 @@ def test_only_a_thread_that_keeps_using_most_of_the_time_is_sampled(monkeypatch:
 )
 def test_loop_that_sleeps_in_every_round_is_not_blamed(tmp_path: Path, body: str, line: int | None) -> None:
     (tmp_path / "mine.py").write_text(f"def run():\n {body}\n")
-    assert loop_around([(str(tmp_path / "mine.py"), 4)]) == (line and BusyLoop("mine.py", line, "run"))
+    assert loop_around([(str(tmp_path / "mine.py"), 4)]) == (line and BusyLoop(str(tmp_path / "mine.py"), line, "run"))
 
 
 def test_lines_outside_of_loops_have_no_loop(tmp_path: Path) -> None:

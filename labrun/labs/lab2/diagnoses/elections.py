@@ -16,7 +16,7 @@ from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch.source import code_patterns
-from labwatch.source.code_places import describe
+from labwatch.source.lines import describe
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
 SLOW_START = 0.1  # s from the start of an election to its first request

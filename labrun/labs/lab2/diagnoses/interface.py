@@ -8,7 +8,6 @@ from labrpc.harness.wording import time_of as at
 from labrun.labs.lab2.diagnoses.common import answered_at, where
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source import code_patterns
 
 
 def wrong_return_value(trial: TrialIndex) -> Iterator[str]:
@@ -78,7 +77,7 @@ def ignored_message(trial: TrialIndex) -> Iterator[str]:
     if not ignored:
         return
     first, times = ignored[0], "once" if len(ignored) == 1 else f"{len(ignored)} times"
-    lines = list(code_patterns.invalid_messages(trial.source))
+    lines = list(trial.places.invalid_messages())
     yield (
         f"{times} a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; the first "
         f"came from server {first.server} at {at(first)}, with index {first.index}"

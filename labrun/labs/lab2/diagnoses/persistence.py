@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import GUESS, where
 from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source.code_places import describe
+from labwatch.source.lines import describe
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
 END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")

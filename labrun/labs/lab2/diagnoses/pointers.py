@@ -1,4 +1,4 @@
-"""Phrases that point to the functions of a solution in which a mistake may be (labwatch.source.code_places).
+"""Phrases that point to the functions of a solution in which a mistake may be (labrun.labs.lab2.places).
 
 If a place is not found, its part of the phrase is left out.
 """
@@ -10,23 +10,23 @@ from collections.abc import Iterable
 from labrun.labs.lab2.diagnoses.common import GUESS
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source.code_places import describe, distinct
-from labwatch.source.lines import Line
+from labrun.labs.lab2.variables import Name
+from labwatch.source.lines import Line, describe, distinct
 
 MAX_FUNCTIONS = 4  # more of them would point nowhere
 
 
-def leader_setters(trial: TrialIndex, *variables: str) -> list[Line]:
+def leader_setters(trial: TrialIndex, *variables: Name) -> list[Line]:
     """The functions with which a leader assigns some of the paper's variables, as far as this trial needs them."""
     left_out = set(HANDLERS.values())
     if not any(trial.calls_of("install")):
         left_out |= {trial.places.enclosed(line).function for line in trial.source.calls("InstallSnapshot")}
-    return [line for variable in variables for line in trial.places.setters(variable) if line.function not in left_out]
+    return [line for variable in variables for line in trial.places.setters(variable, left_out)]
 
 
 def committing(trial: TrialIndex) -> list[Line]:
     """The functions with which a leader begins to count replicas, counts them, and commits."""
-    return [*trial.places.initialisers("nextIndex"), *leader_setters(trial, "matchIndex", "commitIndex")]
+    return [*trial.places.initialisers("next"), *leader_setters(trial, "match", "commit")]
 
 
 def see(lines: Iterable[Line | None], words: str = "; see") -> str:
@@ -38,7 +38,7 @@ def see(lines: Iterable[Line | None], words: str = "; see") -> str:
 def election(trial: TrialIndex) -> Line | None:
     """A line in the function that begins an election: it increments the term, or else it creates the requests."""
     first = next(trial.calls_of("vote"), None)
-    return trial.places.incrementer("currentTerm") or (
+    return trial.places.incrementer("term") or (
         trial.places.builder(first.sent.request.args_type.__name__) if first else None
     )
 
@@ -53,7 +53,7 @@ def election_timer(trial: TrialIndex) -> str:
 def term_adopters(trial: TrialIndex) -> list[Line]:
     """The functions that assign currentTerm, without RPC handlers and the function that begins an election."""
     left_out = {*HANDLERS.values(), *(line.function for line in [election(trial)] if line)}
-    return [line for line in trial.places.setters("currentTerm") if line.function not in left_out]
+    return [line for line in trial.places.setters("term") if line.function not in left_out]
 
 
 def saves(trial: TrialIndex) -> list[Line]:

@@ -18,7 +18,6 @@ from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.source import code_patterns
 
 MIN_ENTRY = 3  # bytes that a log entry needs at least when it is saved
 SMALL_STEP = 10  # entries
@@ -293,7 +292,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[str]:
                     f"row, from {at(last[0].sent)} to {at(call.sent)}, with PrevLogIndex {last[0].previous}, "
                     f"{last[1].previous} and so on down to {call.previous}: let a refusal say how far the leader must "
                     f"go back (the end of section 5.3){GUESS}; see {trial.handler('append')}"
-                    f"{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ', and how nextIndex changes in')}"
+                    f"{pointers.see(pointers.leader_setters(trial, 'next'), ', and how nextIndex changes in')}"
                 )
                 break
 
@@ -306,7 +305,7 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[str]:
     first = next((call.previous for call in trial.calls_of("append")), None)
     if first is None or trial.counts_from_snapshots:
         return
-    line, step = next(code_patterns.unbounded_decrements(trial.source), (None, 0))
+    line, step = next(trial.places.unbounded_decrements(), (None, 0))
     advice = f"nextIndex must not fall below {first + 1}"
     refusals = []
     for calls in by_link(trial.calls_of("append")):
@@ -376,7 +375,7 @@ def entries_sent_again(trial: TrialIndex) -> Iterator[str]:
             yield (
                 f"server {first.server} sent server {first.to} entries that it had accepted long before, {len(again)} "
                 f"times from {at(first)} on{GUESS}: are nextIndex and matchIndex updated after "
-                f"{trial.call_site('append')}?{pointers.see(pointers.leader_setters(trial, 'nextIndex'), ' See')}"
+                f"{trial.call_site('append')}?{pointers.see(pointers.leader_setters(trial, 'next'), ' See')}"
             )
 
 

@@ -12,7 +12,7 @@ from labrun.labs.lab2.diagnoses.common import by_link
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source.code_places import describe
+from labwatch.source.lines import describe
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
 
@@ -78,7 +78,7 @@ def _place(trial: TrialIndex, kind: str, method: str, purpose: str) -> str:
     """The Call of a method, and the lines that lead there."""
     lines = trial.places.calls(method)
     if purpose == ANNOUNCEMENTS:
-        setters = pointers.leader_setters(trial, "commitIndex")
+        setters = pointers.leader_setters(trial, "commit")
         ways = [way for setter in setters for line in lines[:1] if (way := trial.places.way_from(setter, line))]
         if ways and len(ways[0]) > 1:
             return f"{trial.call_site(kind)}, and the way there from {describe(ways[0][:1])}"

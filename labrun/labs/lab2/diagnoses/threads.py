@@ -12,7 +12,6 @@ from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source import code_patterns
 
 SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
@@ -49,7 +48,7 @@ def slow_handlers(trial: TrialIndex) -> Iterator[str]:
         return
     call, began = slow[0]
     duration = f"took {call.handled - began:.1f} s" if call.handled else "never returned"
-    lines = code_patterns.pauses_in_with(trial.source)
+    lines = trial.places.pauses_in_with()
     question = next((f"{GUESS}: does a thread wait while it holds the lock, such as at {line}?" for line in lines), "")
     yield (
         f"{len(slow)} of {requests} RPC handlers took longer than {SLOW_HANDLER} s: {call.sent.request.method} at "

@@ -8,12 +8,12 @@ from itertools import islice
 from labrun.labs.lab2.facts.applying import put_of
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
-from labwatch.facts.code import Variable
-from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, is_constant, variable_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Broken
+from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner
 
 SUBJECTS: dict[str, tuple[Name, ...]] = {

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import islice
 
+from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
-from labwatch.facts.code import Variable
-from labwatch.facts.paper_variables import Name
 from labwatch.facts.state_index import StateIndex, Step, concerns
 from labwatch.findings.fact import Fact
+from labwatch.source.code import Variable
 from labwatch.state.recording import Alias, Change, Origin, Owner
 from labwatch.state.values import ABSENT, Path, path_text
 

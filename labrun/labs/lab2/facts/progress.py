@@ -11,7 +11,7 @@ from itertools import islice
 
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labrun.labs.lab2.model.cluster import RaftCall
-from labwatch.facts.paper_variables import Name
+from labrun.labs.lab2.variables import Name
 from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
 from labwatch.findings.fact import Fact
 from labwatch.state.recording import Owner
@@ -166,7 +166,7 @@ class Progress:
             text = f"put its last message on applyCh, with index {value_text(put.index)}"
             yield state.action(put.origin, owner, text)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
-        puts = state.code.uses("put")
+        puts = state.source.uses("put")
         yield from list(state.stalled(owner, puts, since)) or islice(state.stopped(owner, puts), 1)
 
     def _refused_start(self, leader: Owner) -> Iterator[Fact]:
@@ -211,7 +211,7 @@ def log_not_trimmed(state: StateIndex, variables: Variables) -> Iterator[Fact]:
     made = [e for e in servers[server].made_snapshots if e.time <= state.end]
     since = made[-1].time if made else 0.0
     service = owner._replace(part="service")
-    yield from state.stalled(service, state.code.uses("Snapshot"), max(since, state.end - LAST_PHASE))
+    yield from state.stalled(service, state.source.uses("Snapshot"), max(since, state.end - LAST_PHASE))
     for decision in [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end][-1:]:
         yield state.decided(decision, f"was given a snapshot up to index {made[-1].index}; " if made else "")
     trims = [c for c in state.changes[owner] if concerns(c, variables["log"]) and c.start is not None and c.old]

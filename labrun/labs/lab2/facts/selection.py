@@ -10,9 +10,10 @@ from labrun.labs.lab2.facts.broken_rules import changes_behind_rule
 from labrun.labs.lab2.facts.lost_state import Variables, lost_in_restart, removed_entries, shared_objects
 from labrun.labs.lab2.facts.progress import Progress, log_not_trimmed
 from labrun.labs.lab2.model.trial_index import TrialIndex
+from labrun.labs.lab2.variables import find_variables
+from labrun.labs.lab2.variables.behaviour import observe
 from labwatch.facts.exceptions import state_at_exception
 from labwatch.facts.excess import expired_wait, frequent_rpcs
-from labwatch.facts.paper_variables import find_variables
 from labwatch.facts.state_index import StateIndex
 from labwatch.findings.fact import Fact, as_lines
 from labwatch.state.recording import Recording
@@ -28,7 +29,7 @@ def choose_facts(recording: Recording, trial: TrialIndex) -> list[str]:
     shared = list(shared_objects(state))
     if recording.raised is not None or trial.evidence.journal.dropped:  # the other choices need all events
         return as_lines(chain(shared, state_at_exception(state)))
-    variables = find_variables(state)
+    variables = find_variables(trial.source, observe(state))
     lost = _first(removed_entries(state, variables), lost_in_restart(state, variables))
     choices = changes_behind_rule, wrong_order, different_commands, rejected_message
     unsafe = _first(*(choose(state, variables) for choose in choices))

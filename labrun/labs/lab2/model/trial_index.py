@@ -11,10 +11,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labrun.labs.lab2.model.history import HANDLERS, History
+from labrun.labs.lab2.places import Places
+from labrun.labs.lab2.variables import find_variables
 from labwatch import journal as j
 from labwatch.findings.finding import Broken
-from labwatch.source.code_places import Places
-from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock, Source
+from labwatch.source import Source
+from labwatch.source.lines import CallSite, Complaint, Raised, SelfDeadlock
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -75,7 +77,7 @@ class TrialIndex(History):
 
     @functools.cached_property
     def places(self) -> Places:
-        return Places(self.source)
+        return Places(self.source, find_variables(self.source))
 
     def handler(self, kind: str) -> str:
         """The name of an RPC handler, with its line."""

@@ -8,7 +8,6 @@ import math
 import statistics
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
@@ -21,8 +20,7 @@ from labrun.labs.lab2.diagnoses.pointers import see, way_to_call
 from labrun.labs.lab2.model.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.source import code_patterns
-from labwatch.source.code_places import describe
-from labwatch.source.lines import Line
+from labwatch.source.lines import Line, describe
 
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 LONG = 3.0  # s that an operation does not need while all servers are connected
@@ -48,9 +46,10 @@ def waits_with_lock(service: ServiceIndex) -> Iterator[str]:
     for holder in threads if servers else ():
         if holder.holds and holder.server in (*servers, None) and holder.awaits is None and _is_blocked(holder):
             other = next((t for t in threads if t.awaits and t.awaits.holder == holder.ident), None)
-            needs = f", and {other.name} needs that lock at {_line(other)}" if other else ""
+            needs = f", and {other.name} needs that lock at {_line(service, other)}" if other else ""
             yield (
-                f"{holder.name} waits at {_line(holder)} while it holds {holder.holds[0]}{needs}{GUESS}: do not wait "
+                f"{holder.name} waits at {_line(service, holder)} while it holds {holder.holds[0]}{needs}"
+                f"{GUESS}: do not wait "
                 "with the lock held"
             )
 
@@ -61,9 +60,9 @@ def _is_blocked(thread: ThreadFacts) -> bool:
     return thread.call.endswith(BLOCKING_CALLS) or "sleep(" in linecache.getline(place.file, place.line)
 
 
-def _line(thread: ThreadFacts) -> Line:
+def _line(service: ServiceIndex, thread: ThreadFacts) -> Line:
     place = thread.stack[0]
-    return Line(Path(place.file).name, place.line, place.function)
+    return service.evidence.source.line(place.file, place.line, place.function)
 
 
 def source_waits_with_lock(service: ServiceIndex) -> Iterator[str]:
@@ -130,7 +129,9 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
     method = call.method.rpartition(".")[2]
     threads = (thread for thread in service.trial.evidence.threads if thread.server in (call.server, None))
     handlers = (thread for thread in threads if thread.stack[-1].function.rpartition(".")[2] == method)
-    lines = {_line(thread) for thread in handlers if not thread.call.endswith("Call")}  # a clerk has a Get, too
+    lines = {
+        _line(service, thread) for thread in handlers if not thread.call.endswith("Call")
+    }  # a clerk has a Get, too
     return lines.pop() if len(lines) == 1 else None
 
 

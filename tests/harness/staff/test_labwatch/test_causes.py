@@ -27,7 +27,8 @@ from labrun.labs.lab2.diagnoses.replication import (
 from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labrun.watchers.standstills import is_standstill
 from labwatch import Broken
-from labwatch.source.lines import Complaint, Line, Source
+from labwatch.source import Source
+from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
 from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import observe_trial

@@ -7,10 +7,12 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.labs.lab2.places import Places
+from labrun.labs.lab2.variables import find_variables
+from labrun.labs.lab3.places import ServicePlaces
+from labwatch.source import Source
 from labwatch.source.code_patterns import unstarted_threads
-from labwatch.source.code_places import Places, describe
-from labwatch.source.lines import Line, Source
-from labwatch.source.service_places import ServicePlaces
+from labwatch.source.lines import Line, describe
 from support.solutions import find_service
 
 RAFT = """
@@ -49,13 +51,17 @@ def source_of(folder: Path, text: str) -> Source:
     return Source([folder / "r.py"])
 
 
+def places_in(source):
+    return Places(source, find_variables(source))
+
+
 def names(lines: list[Line]) -> list[str]:
     return [line.function for line in lines]
 
 
 def test_call_in_an_unused_helper_is_not_the_one_to_look_at(tmp_path: Path) -> None:
-    places = Places(source_of(tmp_path, RAFT))
-    used, unused = places.calls("RequestVote")
+    places = places_in(source_of(tmp_path, RAFT))
+    (used,), unused = places.calls("RequestVote"), places.source.head("sendRequestVote")
     assert describe(places.way_to(used)) == "__init__ (r.py:8), ticker (r.py:14) and stand (r.py:19)"
     assert (places.unused_before(used), places.unused_before(unused).function) == (None, "sendRequestVote")
 
@@ -73,17 +79,17 @@ def test_call_in_an_unused_helper_is_not_the_one_to_look_at(tmp_path: Path) -> N
 )
 def test_function_is_unused_only_if_nothing_can_call_it(tmp_path: Path, start: str, unused: str | None) -> None:
     source = source_of(tmp_path, RAFT.replace(START, start))
-    found = Places(source).unused_before(source.calls("RequestVote")[1])
+    found = places_in(source).unused_before(source.calls("RequestVote")[-1])
     assert (found and found.function) == unused
 
 
 def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
-    places = Places(source_of(tmp_path, RAFT))
-    assert names(places.setters("currentTerm")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
+    places = places_in(source_of(tmp_path, RAFT))
+    assert names(places.setters("term")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
     assert names(places.reply_readers(places.calls("RequestVote")[0])) == ["follow"]
-    assert places.builder("RequestVoteArgs").function == places.incrementer("currentTerm").function == "stand"
-    assert names(places.starters(places.uses(places.incrementer("currentTerm"))[0])) == ["__init__"]
-    assert places.setters("commitIndex") == []
+    assert places.builder("RequestVoteArgs").function == places.incrementer("term").function == "stand"
+    assert names(places.starters(places.uses(places.incrementer("term"))[0])) == ["__init__"]
+    assert places.setters("commit") == []
 
 
 @pytest.mark.parametrize(
@@ -97,19 +103,19 @@ def test_thread_that_is_never_started(tmp_path: Path, text: str, count: int) -> 
 @pytest.mark.parametrize(("target", "is_blamed"), [("ticker", True), ("follow", False)])
 def test_unstarted_thread_is_blamed_only_if_it_leads_to_the_line(tmp_path: Path, target: str, is_blamed: bool) -> None:
     source = source_of(tmp_path, RAFT.replace(START, f"        Thread(target=self.{target})\n        other.start()\n"))
-    assert (Places(source).unstarted_before(source.calls("RequestVote")[1]) is not None) == is_blamed
+    assert (places_in(source).unstarted_before(source.calls("RequestVote")[-1]) is not None) == is_blamed
 
 
 def test_function_that_restores_the_term_is_no_setter() -> None:
-    places = Places(Source([REPOSITORY / "tests/harness/staff/solutions/styles/without_kill.py"]))
-    assert "isCurrent" in names(places.setters("currentTerm"))
-    assert "readPersist" not in names(places.setters("currentTerm"))
+    places = places_in(Source([REPOSITORY / "tests/harness/staff/solutions/styles/without_kill.py"]))
+    assert "isCurrent" in names(places.setters("term"))
+    assert "readPersist" not in names(places.setters("term"))
 
 
 def test_clerk_and_server_may_have_methods_of_the_same_name() -> None:
     places = ServicePlaces(Source(find_service("kvraft").likely_files()))
     found = [*places.clerk("Put"), *places.handler("KVServer.PutAppend"), *places.applying()]
-    assert [f"{line.file} {line.function}" for line in found] == [
+    assert [f"{line.name} {line.function}" for line in found] == [
         "client.py PutAppend",
         "server.py PutAppend",
         "server.py commit",

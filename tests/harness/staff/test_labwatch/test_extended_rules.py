@@ -13,7 +13,7 @@ from labrun.labs.lab2.diagnoses.rules import broken_rule
 from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
 from labrun.labs.lab2.rules import EXTENDED_RULES
 from labwatch import Monitor
-from labwatch.source.lines import Source
+from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
 from staff.support.renamed_messages import Naming

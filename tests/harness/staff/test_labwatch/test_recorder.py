@@ -19,6 +19,7 @@ from labrun.trials import virtual_time
 from labrun.trials.trial_recorder import TrialRecorder
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial, Window
+from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording
 from labwatch.state.values import Opaque, path_text
@@ -62,7 +63,7 @@ class Program:
     def __init__(self, folder: Path, body: str, top: str = "") -> None:
         file = folder / "program.py"
         file.write_text(PROGRAM.format(top=top, body=textwrap.indent(body, " " * 8)))
-        self.recorder = TrialRecorder(lambda path: True, 0.0, None)
+        self.recorder = TrialRecorder(Source([file]), lambda path: True, 0.0, None)
         self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
         self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
         exec(self.recorder.compile(self.module, str(file), False), vars(self.module))

@@ -11,8 +11,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, VARIANT
-from labwatch.source import code_patterns
-from labwatch.source.lines import Source
+from labwatch.source import Source, code_patterns
 from staff.support.paths import SOLUTIONS
 from staff.tools.check_causes import Diagnosed, diagnose
 

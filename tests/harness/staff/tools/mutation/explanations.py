@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Literal, get_args
 
-from labwatch.state.instrument import CHANGING_METHODS
+from labwatch.source.code import CHANGING_METHODS
 
 from .changes import functions
 from .measurement import Measurement

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import ast
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from itertools import pairwise
 
+from labrpc.harness.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
-from labwatch.source.lines import Line, Source
-from labwatch.state.instrument import CHANGING_METHODS
+from labwatch.source.index import Source
+from labwatch.source.lines import Line
 
 Variable = tuple[str, ...]
 """The attributes on the way to a value, without indices and keys: ("peers", "next") for `self.peers[i].next`."""
@@ -16,40 +17,37 @@ Variable = tuple[str, ...]
 Guard = tuple[Line, bool]
 """An `if` or a `while`, and the outcome that its condition must have."""
 
+CHANGING_METHODS = {
+    "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
+    "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove", "reverse", "rotate", "setdefault",
+    "sort", "subtract", "symmetric_difference_update", "update",
+}  # fmt: skip
+"""The methods of Python's containers that change them."""
+
 MAX_CONDITION = 90  # characters
 MAX_HELPERS = 2  # calls in a row that are followed to find the fields of an expression
 
 
 class Code:
-    """The statements of some sources."""
+    """The fields and conditions in a source."""
 
-    def __init__(self, *sources: Source) -> None:
-        self._lines = {node: line for source in sources for node, line in source.nodes}
-        self._parents = {child: node for node in self._lines for child in ast.iter_child_nodes(node)}
-        self._statements: dict[tuple[str, int], ast.stmt] = {}  # by file and line; the innermost one
-        self._functions: dict[str, list[ast.FunctionDef]] = defaultdict(list)
-        for node, line in self._lines.items():
-            if isinstance(node, ast.stmt):
-                last = max(getattr(part, "end_lineno", 0) for part in _head(node)) if _head(node) else node.lineno
-                for number in range(node.lineno, last + 1):
-                    self._statements.setdefault((line.file, number), node)
-            if isinstance(node, ast.FunctionDef):
-                self._functions[node.name].append(node)
+    def __init__(self, source: Source) -> None:
+        self._source, self._lines, self._statement = source, source.lines, source.statement
 
     def condition(self, line: Line) -> str:
         """The condition of the `if`, `while` or `wait_for` on a line, without `self.`; "" if the line is unknown."""
-        test = _condition_of(self._statements.get(line[:2]))
+        test = _condition_of(self._statement(line))
         text = ast.unparse(test).replace("self.", "") if test else ""
         return text if len(text) <= MAX_CONDITION else f"{text[:MAX_CONDITION].rpartition(' ')[0]} ..."
 
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
         """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
-        test = _condition_of(self._statements.get(line[:2]))
+        test = _condition_of(self._statement(line))
         found = self.local_sources(line) if isinstance(test, ast.Name) else {}
         for node in ast.walk(test) if test else ():
             name, values = "", list[ast.expr]()
             if variable := self._variable(node):
-                name, values = variable[-1], [v for f in self._functions.get(variable[-1], ()) for v in _results(f)]
+                name, values = variable[-1], self._results(variable[-1], line)
             elif isinstance(node, ast.Name | ast.Attribute):
                 name, values = ast.unparse(node), list(self._assigned_values(node))
             for value in values:
@@ -59,11 +57,11 @@ class Code:
 
     def local_sources(self, line: Line) -> dict[str, Line]:
         """The local variables that a line reads, each with its last assignment. A loop's body counts for its test."""
-        statement = self._statements.get(line[:2])
+        statement = self._statement(line)
         if statement is None:
             return {}
         end = statement.end_lineno if isinstance(statement, ast.While) else None
-        names = (node for part in _head(statement) for node in ast.walk(part) if isinstance(node, ast.Name))
+        names = (node for node in _nodes_in_head(statement) if isinstance(node, ast.Name))
         values = ((name.id, value) for name in names for value in self._assigned_values(name, end))
         return {name: self._lines[value] for name, value in sorted(values, key=lambda pair: pair[1].lineno)}
 
@@ -71,44 +69,33 @@ class Code:
         """The calls of `wait` in a line's function whose timeout uses variables, each with that timeout."""
         found = []
         for node in self._nodes_of_function(line):
-            if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "wait":
-                for timeout in [*node.args, *(keyword.value for keyword in node.keywords)][:1]:
-                    if not isinstance(timeout, ast.Constant) and not ast.unparse(timeout).isupper():
-                        found.append((self._lines[node], ast.unparse(timeout).replace("self.", "")))
+            match node:
+                case ast.Call(ast.Attribute(attr="wait"), [timeout, *_]) | ast.Call(
+                    ast.Attribute(attr="wait"), [], [ast.keyword(value=timeout)]
+                ) if not isinstance(timeout, ast.Constant) and not ast.unparse(timeout).isupper():
+                    found.append((self._lines[node], ast.unparse(timeout).replace("self.", "")))
         return found
 
     def helpers(self, line: Line) -> set[str]:
         """The functions of the solution that a line calls."""
-        statement = self._statements.get(line[:2])
-        nodes = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
-        calls = (node.func for node in nodes if isinstance(node, ast.Call))
-        return {getattr(call, "attr", None) or getattr(call, "id", "") for call in calls} & self._functions.keys()
-
-    def constructions(self, cls: str) -> list[Line]:
-        """The lines that call a class."""
-        calls = ((node.func, line) for node, line in self._lines.items() if isinstance(node, ast.Call))
-        return [line for call, line in calls if cls == (getattr(call, "attr", None) or getattr(call, "id", ""))]
-
-    def outside_lambda(self, line: Line) -> Line:
-        """A line of a lambda, with the name of the function around it."""
-        statement = self._statements.get(line[:2]) if line.function == "<lambda>" else None
-        return line._replace(function=self._lines[statement].function) if statement else line
+        called = {name_of(node.func) for node in _nodes_in_head(self._statement(line)) if isinstance(node, ast.Call)}
+        return set(filter(self._source.piece_of(line).functions, called))
 
     def is_wait(self, line: Line) -> bool:
         """Whether a line calls `wait_for` with a lambda."""
-        statement = self._statements.get(line[:2])
+        statement = self._statement(line)
         return not hasattr(statement, "test") and _condition_of(statement) is not None
 
     def is_loop(self, line: Line) -> bool:
-        return isinstance(self._statements.get(line[:2]), ast.While)
+        return isinstance(self._statement(line), ast.While)
 
     def variables_read(self, line: Line) -> list[Variable]:
         """The fields that a line reads: first itself, then through its helpers and local variables."""
-        statement = self._statements.get(line[:2])
+        statement = self._statement(line)
         if statement is None:
             return []
         found: dict[Variable, None] = {}
-        queue, seen = [(part, 0) for part in _head(statement)], set()
+        queue, seen = [(part, 0) for part in head_of(statement)], set()
         for part, depth in queue:  # which grows meanwhile
             for node in ast.walk(part):
                 if node in seen:
@@ -116,8 +103,8 @@ class Code:
                 seen.add(node)
                 if variable := self._variable(node):
                     found[variable] = None
-                    helpers = self._functions.get(variable[-1], ()) if depth < MAX_HELPERS else ()
-                    queue += [(value, depth + 1) for helper in helpers for value in _results(helper)]
+                    if depth < MAX_HELPERS:
+                        queue += [(value, depth + 1) for value in self._results(variable[-1], line)]
                 elif isinstance(node, ast.Name | ast.Attribute):
                     queue += [(value, depth) for value in self._assigned_values(node)]
         return list(found)
@@ -128,59 +115,55 @@ class Code:
 
     def names_read(self, line: Line) -> list[str]:
         """The local variables that a line reads."""
-        statement = self._statements.get(line[:2])
-        nodes = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
+        nodes = _nodes_in_head(self._statement(line))
         return list(dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)))
 
     def writers(self, variable: Variable, *, of_self: bool = False) -> list[Line]:
         """The lines that may change a field; with `of_self`, only those that reach it through `self`."""
         found = []
-        for node, line in self._lines.items():
+        for node in self._lines:
             is_stored = isinstance(getattr(node, "ctx", None), ast.Store | ast.Del)
             if is_stored or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
-                root, attributes = _chain(node)
+                root, attributes = split_chain(node)
                 is_named = variable[-1] in (attributes[-1:] if is_stored else attributes[-2:-1])
                 if is_named and (root == "self" or not of_self):
-                    found.append(line)
-        return found
+                    found.append(node)
+        return self._source.lines_of(found)
 
     def returned(self, function: str) -> list[Variable]:
         """The fields that a function's results are computed from."""
-        results = (value for found in self._functions.get(function, ()) for value in _results(found))
+        head = self._source.head(function)
+        results = self._results(function, head) if head else []
         return [variable for value in results for variable in self.variables_read(self._lines[value])]
 
     def assigned_from(self, attribute: str) -> list[Variable]:
         """The fields that get a value computed from an attribute, as from `min(args.LeaderCommit, n)`."""
         return [
             self._variable(node.targets[0])
-            for node in self._lines
-            if isinstance(node, ast.Assign)
+            for node in self._source.nodes(ast.Assign)
+            if self._source.is_live(node)
             and any(plainly(getattr(part, "attr", "")) == plainly(attribute) for part in ast.walk(node.value))
         ]
-
-    def uses(self, name: str) -> list[Line]:
-        """The lines that call a function or method, or pass it on."""
-        names = ((node, line) for node, line in self._lines.items() if isinstance(node, ast.Attribute | ast.Name))
-        return [line for node, line in names if name == (node.attr if isinstance(node, ast.Attribute) else node.id)]
 
     def guards(self, line: Line) -> list[Guard]:
         """The conditions that decide whether a function gets to a line, in the order in which it meets them."""
         found: list[Guard] = []
-        node: ast.AST | None = self._statements.get(line[:2])
-        while node is not None and not isinstance(node, ast.FunctionDef):
-            parent = self._parents.get(node)
+        statement = self._statement(line)
+        for node, parent in pairwise(self._source.around(statement) if statement else ()):
+            if isinstance(node, ast.FunctionDef):
+                break
             before: list[Guard] = []
-            for block in _blocks(parent):
+            for block in blocks_of(parent):
                 if isinstance(node, ast.stmt) and node in block:
                     if isinstance(parent, ast.If | ast.While):
                         before.append((self._lines[parent], block is parent.body))
                     before += [guard for earlier in block[: block.index(node)] for guard in self._exits(earlier)]
-            found, node = before + found, parent
+            found = before + found
         return found
 
     def leaves(self, line: Line) -> bool:
         """Whether a line is an `if` whose block ends with `return`."""
-        statement = self._statements.get(line[:2])
+        statement = self._statement(line)
         return isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return)
 
     def _exits(self, statement: ast.stmt) -> Iterator[Guard]:
@@ -195,26 +178,28 @@ class Code:
         for part in statement.orelse if isinstance(statement, ast.If) else inner:
             yield from self._exits(part)
 
-    def _nodes_of_function(self, line: Line) -> Iterator[ast.AST]:
-        """The nodes of the innermost function around a line."""
-        statement = self._statements.get(line[:2])
-        for function in self._enclosing(statement)[:1] if statement else ():
-            yield from ast.walk(function)
+    def _results(self, name: str, caller: Line) -> list[ast.expr]:
+        """The expressions that the functions of a name return, in the caller's piece of the solution."""
+        functions = self._source.piece_of(caller).functions(name)
+        returns = (node for function, _ in functions for node in ast.walk(function) if isinstance(node, ast.Return))
+        return [node.value for node in self._source.likeliest(returns) if node.value]
 
-    def _enclosing(self, node: ast.AST) -> list[ast.FunctionDef]:
-        """The functions around a node, innermost first."""
-        parent = self._parents.get(node)
-        if parent is None:
-            return []
-        return [parent, *self._enclosing(parent)] if isinstance(parent, ast.FunctionDef) else self._enclosing(parent)
+    def _nodes_of_function(self, line: Line) -> list[ast.AST]:
+        """The nodes of the innermost function around a line."""
+        statement = self._statement(line)
+        functions = self._source.functions_around(statement) if statement else []
+        nodes = ast.walk(functions[0]) if functions else ()
+        return self._source.likeliest(node for node in nodes if node in self._lines)
 
     def _variable(self, node: ast.AST) -> Variable:
         """Return the attributes of a whole expression like `self.log[i].Term`, or () for any other node."""
-        parent = self._parents.get(node)
+        root, attributes = split_chain(node)
+        if not attributes:
+            return ()
+        _, parent, *_ = self._source.around(node)
         if isinstance(parent, ast.Attribute | ast.Subscript) and parent.value is node:
             return ()
-        root, attributes = _chain(node)
-        functions = self._enclosing(node) if attributes else []
+        functions = self._source.functions_around(node)
         return attributes if functions and [root] == [a.arg for a in functions[-1].args.args[:1]] else ()
 
     def _assigned_values(self, name: ast.Name | ast.Attribute, end: int | None = None) -> Iterator[ast.expr]:
@@ -222,46 +207,38 @@ class Code:
 
         Only lines before the name count, or else those up to the line `end`.
         """
-        for function in self._enclosing(name)[-1:] if _chain(name)[0] != "self" else ():
-            for node in ast.walk(function):
-                if isinstance(node, ast.Assign | ast.For) and node.lineno <= (end or name.lineno - 1):
-                    targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-                    parts = (part for target in targets for part in ast.walk(target) if type(part) is type(name))
-                    if any(isinstance(getattr(p, "ctx", None), ast.Store) and _chain(p) == _chain(name) for p in parts):
-                        yield node.value if isinstance(node, ast.Assign) else node.iter
+        functions, chain = self._source.functions_around(name), split_chain(name)
+        if not functions or chain[0] == "self":
+            return
+        for node in ast.walk(functions[-1]):
+            if isinstance(node, ast.Assign | ast.For) and node.lineno <= (end or name.lineno - 1):
+                targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+                parts = (part for target in targets for part in ast.walk(target) if type(part) is type(name))
+                stored = (split_chain(part) for part in parts if isinstance(getattr(part, "ctx", None), ast.Store))
+                if chain in stored and self._source.is_live(node):
+                    yield node.value if isinstance(node, ast.Assign) else node.iter
 
 
-def _head(statement: ast.stmt) -> list[ast.AST]:
-    """The expressions of a statement, without those in its blocks."""
-    parts = ast.iter_child_nodes(statement)
-    heads = (part.context_expr if isinstance(part, ast.withitem) else part for part in parts)
-    return [part for part in heads if isinstance(part, ast.expr)]
+def _nodes_in_head(statement: ast.stmt | None) -> list[ast.AST]:
+    return [node for part in head_of(statement) for node in ast.walk(part)] if statement else []
 
 
 def _condition_of(statement: ast.stmt | None) -> ast.expr | None:
-    """The predicate that a statement passes to `wait_for` as a lambda, or else its test."""
-    calls = (node for part in _head(statement) for node in ast.walk(part)) if statement else ()
-    for call in calls if not hasattr(statement, "test") else ():
+    """The test of a statement, or the predicate that it passes to `wait_for` as a lambda."""
+    if isinstance(statement, ast.If | ast.While | ast.Assert):
+        return statement.test
+    for call in _nodes_in_head(statement):
         match call:
             case ast.Call(func=ast.Attribute(attr="wait_for"), args=[ast.Lambda(body=predicate), *_]):
                 return predicate
-    return getattr(statement, "test", None)
+    return None
 
 
 def _has_timeout(statement: ast.Expr) -> bool:
     return isinstance(statement.value, ast.Call) and len(statement.value.args) + len(statement.value.keywords) > 1
 
 
-def _blocks(node: ast.AST | None) -> Iterable[list[ast.stmt]]:
-    blocks = (getattr(node, name, None) for name in ("body", "orelse", "finalbody"))
-    return (block for block in blocks if isinstance(block, list))
-
-
-def _results(function: ast.FunctionDef) -> list[ast.expr]:
-    return [node.value for node in ast.walk(function) if isinstance(node, ast.Return) and node.value]
-
-
-def _chain(node: ast.AST) -> tuple[str, Variable]:
+def split_chain(node: ast.AST) -> tuple[str, Variable]:
     """Split `self.log[i].Term` into "self" and ("log", "Term")."""
     attributes: Variable = ()
     while isinstance(node, ast.Attribute | ast.Subscript):

@@ -1,0 +1,71 @@
+"""Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
+
+A wrong result only leads to less helpful explanations, because none says which of the paper's variables a field is.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Literal, NamedTuple
+
+from labwatch.messages import plainly
+from labwatch.source import Source
+from labwatch.source.code import Code, Variable, split_chain
+
+Name = Literal["term", "vote", "role", "log", "commit", "applied", "next", "match", "timer", "base", "votes"]
+"""`timer` is the election timeout, `base` the last index in the snapshot, and `votes` those that a candidate has."""
+
+Variables = dict[Name, Variable]
+"""The field for each name, or () if there is none."""
+
+USUAL_NAMES: dict[Name, str] = {
+    "term": "(curr?(ent)?)?term",
+    "vote": "vote(dfor)?",
+    "role": "role|state|status|isleader",
+    "log": "logs?|entries",
+    "commit": "commit(ted)?(index|idx)?",
+    "applied": "(last)?applied(index)?",
+    "next": "next(index|idx)?",
+    "match": "match(index|idx)?",
+    "timer": "(election)?(deadline|due|timer)|last(heard|contact)",
+    "base": "(lastincluded|snapshot|snap)(index|idx)|base|offset",
+    "votes": "(num|n|granted|received)?votes(granted|received)?|votecount",
+}
+"""In lower case and without underscores."""
+
+
+class Behaviour(NamedTuple):
+    """The evidence in a recording."""
+
+    fields: Sequence[Variable]  # all that a Raft had
+    scores: Mapping[Name, Counter[Variable]]  # how much more often a field behaved like a variable than it did not
+
+
+def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variables:
+    """Find the variables of a Raft. Without a recording, only names tell."""
+    attributes = [node for node in source.nodes(ast.Attribute) if source.is_live(node)]
+    mentions = Counter(node.attr for node in attributes if is_field(node))
+    stored = (split_chain(node)[1] for node in attributes if isinstance(node.ctx, ast.Store) and is_field(node))
+    fields = behaviour.fields if behaviour else list(dict.fromkeys(stored))
+    unused = {name for name, count in Counter(node.attr for node in attributes).items() if count == 1}
+    used = sorted((field for field in fields if field[-1] not in unused), key=lambda field: -mentions[field[-1]])
+
+    code = Code(source)
+    said = code.returned("GetState")
+    in_source = {"term": said, "role": said, "commit": code.assigned_from("LeaderCommit")}
+    found: Variables = {}
+    for name, pattern in USUAL_NAMES.items():
+        likely = [field for field in used if re.fullmatch(pattern, plainly(field[-1]))]
+        likely += [field for field in in_source.get(name, ()) if field in fields]
+        scores = +behaviour.scores[name] if behaviour else Counter[Variable]()
+        candidates = [*sorted(scores, key=lambda field: (field not in likely, -scores[field])), *likely]
+        found[name] = next((field for field in candidates if field not in found.values()), ())
+    return found
+
+
+def is_field(node: ast.AST) -> bool:
+    """Whether a node such as `self.log` belongs to the server, and not to a message."""
+    return isinstance(node, ast.Attribute) and split_chain(node)[0] in ("self", "rf")

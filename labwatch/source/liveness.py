@@ -1,0 +1,99 @@
+"""Tell live code from dead code: unused functions, branches such as `if DEBUG:`, and lines after a `return`.
+
+Functions are found by their names, so all functions of one name are used or unused together.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+
+from labrpc.harness.source_files import SourceFile, blocks_of, head_of, is_docstring, name_of
+from labwatch.messages import plainly
+
+
+def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_complete: bool) -> set[ast.stmt]:
+    """Return the statements that have run, and those that they could have led to.
+
+    Unless `ran` is complete, each function counts as used that the harness, the network or Python may call.
+    """
+    nodes = [node for file in files for node in file.nodes]
+    functions = [node for node in nodes if isinstance(node, ast.FunctionDef)]
+    unvisited: dict[str, list[ast.FunctionDef]] = defaultdict(list)
+    for function in functions:
+        unvisited[plainly(function.name)].append(function)
+    switched_off = _switched_off(files)
+    queue = [file.tree.body for file in files]
+    queue += [f.body for f in functions if first_statement(f) in ran or (not is_complete and may_run_unmentioned(f))]
+    live: set[ast.stmt] = set()
+    for block in queue:  # which grows meanwhile
+        for statement in block if block and block[0] not in live else ():
+            live.add(statement)
+            if is_docstring(statement):
+                continue
+            for node in (node for part in head_of(statement) for node in ast.walk(part)):
+                names = list(unvisited) if computes_a_name(node) and not is_complete else [plainly(mentioned(node))]
+                queue += [function.body for name in names for function in unvisited.pop(name, ())]
+            if isinstance(statement, ast.If | ast.While) and _is_never_true(statement.test, switched_off):
+                queue.append(statement.orelse)
+            elif isinstance(statement, ast.Return | ast.Raise | ast.Continue | ast.Break):
+                break
+            elif not isinstance(statement, ast.FunctionDef):
+                queue += blocks_of(statement)
+    return live | ran
+
+
+def first_statement(statement: ast.stmt) -> ast.stmt:
+    """Return the first statement in a function after its docstring, or else the `def`."""
+    return next((each for each in getattr(statement, "body", ()) if not is_docstring(each)), statement)
+
+
+def may_run_unmentioned(function: ast.FunctionDef) -> bool:
+    """Whether the harness, the network or Python may call a function that no line mentions."""
+    name = function.name
+    return name[0].isupper() or name == "run" or name.endswith("__") or bool(function.decorator_list)
+
+
+def mentioned(node: ast.AST) -> str:
+    """The name that a node reads, imports under another name, or passes to Call as "Server.method"; or ""."""
+    match node:
+        case ast.Name(ctx=ast.Load()) | ast.Attribute(ctx=ast.Load()):
+            return name_of(node)
+        case ast.alias(name=name, asname=str()):
+            return name
+        case ast.Call(func=ast.Name(id="getattr"), args=[_, ast.Constant(value=str(name)), *_]):
+            return name
+        case ast.Constant(value=str(text)) if "." in text and " " not in text:
+            return text.rpartition(".")[2]
+    return ""
+
+
+def computes_a_name(node: ast.AST) -> bool:
+    match node:
+        case ast.Call(func=ast.Name(id="getattr"), args=[_, name, *_]):
+            return not isinstance(name, ast.Constant)
+    return False
+
+
+def _switched_off(files: Sequence[SourceFile]) -> set[str]:
+    """The names to which only one line assigns anything, and that is a line such as `DEBUG = False` in a module."""
+    names = (node for file in files for node in file.nodes if isinstance(getattr(node, "ctx", None), ast.Store))
+    stores = Counter(map(name_of, names))
+    found = set()
+    for statement in (statement for file in files for statement in file.tree.body):
+        match statement:
+            case ast.Assign(targets=[ast.Name(id=name)], value=ast.Constant(value=value)) if not value:
+                found.add(name)
+    return {name for name in found if stores[name] == 1}
+
+
+def _is_never_true(test: ast.expr, switched_off: set[str]) -> bool:
+    match test:
+        case ast.Constant(value=value):
+            return not value
+        case ast.Name(id=name):
+            return name in switched_off
+        case ast.BoolOp(op=ast.And(), values=parts):
+            return any(_is_never_true(part, switched_off) for part in parts)
+    return ast.unparse(test) == "__name__ == '__main__'"
