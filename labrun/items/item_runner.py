@@ -44,8 +44,9 @@ from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_trial import no_output
-from labrun.watchers.refused_calls import breakpoint_refused, exit_refused
+from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
+from labsim.scheduler.thread_exit import untraced
 
 __tracebackhide__ = True
 
@@ -223,10 +224,10 @@ class LabTestRunner(ItemRunner):
 
         At the end, the trial's servers and journal are released: pytest keeps its items until the session ends.
         """
-        is_worker = hasattr(self.item.config, "workerinput")
-        no_breakpoint = breakpoint_refused(lambda: self.execution.trial) if is_worker else nullcontext()
+        option = _option_that_started(self.item.config)
+        no_debugger = debugger_refused(lambda: self.execution.trial, option) if option else nullcontext()
         pause = paused_garbage_collector() if self.settings.sim else nullcontext()
-        with exit_refused(lambda: self.execution.trial), no_breakpoint, pause:
+        with exit_refused(lambda: self.execution.trial), no_debugger, pause:
             yield
             if self.execution.trial:
                 self.settings.leaked += self.execution.trial.leaked
@@ -329,11 +330,18 @@ class LabTestRunner(ItemRunner):
         for first in range(s.seeds.first, s.seeds.first + TRIALS):
             execution = self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
             try:
-                with no_output():
+                with no_output(), untraced():
                     execution.run(self._lab_test())
             except Exception:
                 return execution.seed
         return None
+
+
+def _option_that_started(config: pytest.Config) -> str:
+    """Return the option for which another pytest has started this process, or ""."""
+    if hasattr(config, "workerinput"):
+        return "-n"
+    return "--check" if config.getoption("lab_job", None) else ""
 
 
 def _is_debugger_exit(error: Exception) -> bool:

@@ -22,6 +22,7 @@ from types import ModuleType
 
 from labrun.solution import package_names
 from labrun.solution.imports import aliases, any_normalization
+from labrun.solution.libraries import own_libraries
 from labrun.solution.locate import Solution, SolutionError, imported_by
 
 __tracebackhide__ = True
@@ -29,12 +30,16 @@ __tracebackhide__ = True
 
 @contextlib.contextmanager
 def importable(solution: Solution) -> Iterator[None]:
-    """Let imports find the solution's own modules, and write no bytecode next to them."""
+    """Let imports find the solution's own modules, and write no bytecode next to them. Then end its libraries."""
     path, write_no_bytecode = sys.path[:], sys.dont_write_bytecode
     sys.path += map(str, solution.folders)
     sys.dont_write_bytecode = True
     try:
-        with any_normalization(solution.root), package_names.hidden(_own_packages(solution)):
+        with (
+            own_libraries(solution.contains),
+            any_normalization(solution.root),
+            package_names.hidden(_own_packages(solution)),
+        ):
             yield
     finally:
         sys.path[:] = path

@@ -41,7 +41,7 @@ from labrun.trials.simulated_world import (
     stacks_of,
 )
 from labrun.trials.trial_run import LabTest
-from labrun.trials.world_trial import WorldTrial
+from labrun.trials.world_trial import WorldTrial, no_output
 from labrun.watchers.busy_loops import loop_around
 from labrun.watchers.hang_watchdog import PATIENCE, calls_into, hanging_call
 from labrun.watchers.integrity import Snapshot, check_unchanged
@@ -275,10 +275,11 @@ def paused_garbage_collector() -> Iterator[None]:
 
 def main(trial: str) -> None:
     """Run a trial for --sim-check, and print its trace as JSON, even if it fails."""
-    stdout, sys.stdout = sys.stdout, sys.stderr  # keeps the test's output apart from the trace
+    stdout, sys.stdout = sys.stdout, sys.stderr  # keeps the output of finalizers apart from the trace
     simulation, test = pickle.loads(bytes.fromhex(trial))
     try:
-        simulation.simulate(test, trace=True)
+        with no_output():
+            simulation.simulate(test, trace=True)
     except Exception as e:
         print(f"{type(e).__name__}: {e}", file=sys.stderr)
     json.dump(simulation.events, stdout)

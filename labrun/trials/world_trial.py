@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import os
 import re
-import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
@@ -15,7 +14,8 @@ from typing import Any, ClassVar
 
 from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.watchers.refused_calls import replaced
+from labrun.watchers.debugger_calls import debugger_replaced
+from labrun.watchers.discarded_logs import logs_discarded
 from labsim import World
 from labsim.scheduler.core import Schedule
 from labsim.scheduler.thread_exit import untraced
@@ -35,6 +35,7 @@ class WorldTrial(TrialRun):
     schedule: Schedule = "random"
     race_share: float | None = None  # the value of --race-share, or None without the race detector
     keep_journal: bool = False
+    is_repetition: bool = False  # whose output is hidden
 
     def _start_journal(self, world: World) -> Journal | None:
         """Create the journal, if it is kept or if the paper's rules need it."""
@@ -63,7 +64,7 @@ class WorldTrial(TrialRun):
 
     def _repeat(self, test: LabTest, failure: Exception | None, **options: Any) -> None:
         """Repeat the trial without output. If it ends in the same way, keep its journal and its recording."""
-        again = replace(self, out=lambda line: None, keep_journal=True, **options)
+        again = replace(self, out=lambda line: None, keep_journal=True, is_repetition=True, **options)
         ended: Exception | None = None
         try:
             with no_output(), untraced():  # a debugger has stopped at its breakpoints already
@@ -93,12 +94,13 @@ class WorldTrial(TrialRun):
 
 @contextmanager
 def no_output() -> Iterator[None]:
-    """Discard the output and warnings of a trial that only examines a solution, and ignore its breakpoints."""
+    """Discard the output, logs and warnings of a trial that only examines a solution, and ignore its breakpoints."""
     with (
-        replaced(sys, "breakpointhook", lambda *args, **kwargs: None),
+        debugger_replaced(lambda call, frame: None),
         open(os.devnull, "w", errors="replace") as nothing,
         redirect_stdout(nothing),
         redirect_stderr(nothing),
+        logs_discarded(),
         warnings.catch_warnings(),
     ):
         warnings.simplefilter("ignore")

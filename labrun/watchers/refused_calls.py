@@ -7,8 +7,10 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import FrameType
 from typing import Any, NoReturn
 
+from labrun.watchers.debugger_calls import debugger_replaced
 from raft.config import LabFailure, Trial
 
 __tracebackhide__ = True
@@ -51,13 +53,12 @@ def exit_refused(current: Callable[[], Trial | None]) -> Iterator[None]:
         yield
 
 
-def breakpoint_refused(current: Callable[[], Trial | None]) -> contextlib.AbstractContextManager[None]:
-    """Let `breakpoint()` fail the test, in a process of pytest-xdist, where nobody can answer the debugger."""
+def debugger_refused(current: Callable[[], Trial | None], option: str) -> contextlib.AbstractContextManager[None]:
+    """Let a call that starts a debugger fail the test. `option` has started this process, which has no terminal."""
 
-    def refuse(*args: Any, **kwargs: Any) -> NoReturn:
-        caller = sys._getframe(1)
+    def refuse(call: str, caller: FrameType) -> NoReturn:
         place = f"{Path(caller.f_code.co_filename).name}, line {caller.f_lineno}"
-        message = f"breakpoint() at {place}: the debugger needs a run without -n; otherwise remove the call"
+        message = f"{call} at {place}: the debugger needs a run without {option}; otherwise remove the call"
         _fail(current(), LabFailure(message, cause="forbidden"))
 
-    return replaced(sys, "breakpointhook", refuse)
+    return debugger_replaced(refuse)

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from typing import Any
 
+import msgspec
+
 from labrun import HOME, LAB
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge
@@ -119,7 +121,7 @@ class IsolatedTrial(WorldTrial):
         """Prepare for starting server processes. In virtual time, they share a processor core with the judge."""
         self._begin = Begin(
             os.fsencode(os.getcwd()),
-            wire.Load.of(*self.solutions),
+            msgspec.structs.replace(wire.Load.of(*self.solutions), is_repetition=self.is_repetition),
             now=0,
             schedule=self.schedule,
             race_share=self.race_share,

@@ -103,6 +103,7 @@ class Load(Frame, frozen=True):
     id: Id = 0
     me: int = 0
     seed: str = ""
+    is_repetition: bool = False  # of a trial that has written its log already
 
     @classmethod
     def of(cls, solution: Solution, service: Solution | None = None) -> Load:

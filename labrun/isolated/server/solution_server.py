@@ -38,6 +38,8 @@ from labrun.isolated.protocol.frames import box, look, unbox
 from labrun.isolated.protocol.message_schema import declare
 from labrun.isolated.server.local_classes import describe_missing_class, find_class
 from labrun.solution.locate import Solution
+from labrun.watchers.debugger_calls import debugger_replaced
+from labrun.watchers.discarded_logs import logs_discarded
 
 __tracebackhide__ = True
 
@@ -120,6 +122,7 @@ class SolutionServer:
         self._handlers: Any = None  # a labrpc.Server
         self._class = functools.cache(self._find_class)
         self._answering: dict[int, int] = {}  # by the id of an open question: the ident of the thread that answers it
+        self._until_exit = contextlib.ExitStack()
         self._reported: BaseException | None = None
         self._others: list[threading.Thread] = []  # do not run the solution, or were started by its import
 
@@ -134,7 +137,10 @@ class SolutionServer:
         self._threading.excepthook = self.thread_died
         for module in (self._import("os"), self._import(os.name)):  # os takes _exit from posix
             module._exit = functools.partial(self._exit, module._exit, os.getpid())
-        sys.breakpointhook = self._breakpoint
+        self._until_exit.enter_context(debugger_replaced(self._refuse_debugger))
+        if question.is_repetition:
+            self._until_exit.enter_context(logs_discarded())
+            self._threading.__builtins__["open"] = open  # the builtins of the world's modules
         self._answering[question.id] = self._threading.get_ident()
         if question.service is None:
             self._raft = load(question.solution())
@@ -299,18 +305,18 @@ class SolutionServer:
     def _exit(self, exit_process: Callable[[int], NoReturn], server: int, status: int) -> NoReturn:
         """Replaces os._exit. A process that the solution has forked ends without a report."""
         if os.getpid() == server:
-            self._end_at_call(f"os._exit({status}) was called, which ends the whole program in the lab")
+            self._end_at_call(
+                f"os._exit({status}) was called, which ends the whole program in the lab", sys._getframe(1)
+            )
         exit_process(status)
 
-    def _breakpoint(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Replaces sys.breakpointhook."""
-        self._end_at_call(
-            "breakpoint() was called: the debugger needs a run without --isolate; otherwise remove the call"
-        )
+    def _refuse_debugger(self, call: str, caller: types.FrameType) -> NoReturn:
+        advice = "the debugger needs a run without --isolate; otherwise remove the call"
+        self._end_at_call(f"{call} was called: {advice}", caller)
 
-    def _end_at_call(self, problem: str) -> NoReturn:
+    def _end_at_call(self, problem: str, caller: types.FrameType) -> NoReturn:
         """End the process because of a call of the solution, and tell the judge its line."""
-        caller, threads = sys._getframe(2), self._import("labrpc.harness.threads")
+        threads = self._import("labrpc.harness.threads")
         place = threads.Place(caller.f_code.co_name, caller.f_code.co_filename, caller.f_lineno)
         self.end(wire.Verdict("exit", f"{problem}\n{shown(str(place))}"))
 
