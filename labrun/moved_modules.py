@@ -170,7 +170,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labgrade.confine": "labgrade.sandbox.confine",
     "labgrade.export_names": ("labgrade.submissions.export_names", "labrpc.harness.wording"),
     "labgrade.feedback_files": "labgrade.results.feedback_files",
-    "labgrade.find_raft": "labgrade.submissions.find_raft",
+    "labgrade.find_raft": "labgrade.submissions.find_solution",
     "labgrade.gallery": "labgrade.commands.gallery",
     "labgrade.give_up": "labgrade.running.give_up",
     "labgrade.grade_texts": "labgrade.results.texts",

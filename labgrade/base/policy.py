@@ -40,6 +40,7 @@ from msgspec import Meta
 from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
+from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun.command_line.options import PaperRules
@@ -88,6 +89,11 @@ class Grading:
     tests: list[str] = field(default_factory=list)  # files with lab tests of the course's own, absolute
     assignment: str = ""  # its name in Canvas's gradebook
     trusted: bool = False  # whether submissions may use the shipped Raft, as the gallery does
+
+    @property
+    def syllabus(self) -> Syllabus:
+        """The labs whose tests may be graded."""
+        return Syllabus()
 
     @property
     def limit(self) -> float:

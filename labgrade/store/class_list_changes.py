@@ -31,7 +31,7 @@ def reread(s: Submission, read: NameReader) -> Submission:
     if not files:
         name = read(s.path.name)
         return replace(s, student=name.student, id=name.id, platform=name.platform, files=())
-    again = examine(s.name, files, s.decisions)
+    again = examine(s.name, files, s.decisions, s.piece)
     if again.path != s.path or not set(filter(os.path.lexists, s.paths)) <= set(again.paths):
         return s
     kept = {name: getattr(s, name) for name in ("late", "packages", "own_tests", "is_newer_than_list", "replaced_by")}

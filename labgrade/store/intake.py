@@ -20,8 +20,9 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.archives import kind_by_name, names_in_zip
 from labgrade.submissions.export_names import ReadName, without_suffix
 from labgrade.submissions.safe_copy import is_ignored
-from labgrade.submissions.submission import Submission, look
+from labgrade.submissions.submission import DEFAULT_PIECE, Submission, look
 from labrpc.harness.wording import listed, one_line
+from labrun.labs.record import Piece
 
 
 class NamedInOptions(NamedTuple):
@@ -33,7 +34,11 @@ class NamedInOptions(NamedTuple):
 
 
 def read_class(
-    paths: Sequence[str], out: Path, roster: Roster | None = None, others: Sequence[Path] = ()
+    paths: Sequence[str],
+    out: Path,
+    roster: Roster | None = None,
+    others: Sequence[Path] = (),
+    piece: Piece = DEFAULT_PIECE,
 ) -> tuple[list[Submission], list[str]]:
     """Examine the submissions that a command line names. Those that `out` knows keep their names and decisions.
 
@@ -51,7 +56,7 @@ def read_class(
         earlier[name] = brought_back(earlier[name])
         notes.append(BACK.format(name))
     with disk_errors(out):
-        found = look(selected, (*RESERVED, *earlier), read)
+        found = look(selected, (*RESERVED, *earlier), read, piece)
         first = found[0]
         if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
             doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"

@@ -31,9 +31,9 @@ def why_outdated(graded: Graded, read: NameReader) -> str:
     if files[-1].name.late != s.export_name.late:
         return CHANGED
     with scratch_folder() as scratch:
-        copy = Copy(scratch)
+        copy = Copy(scratch, s.piece)
         try:
-            copy_submission(last_attempt(files, s.decisions.rejected).files, copy)
+            copy_submission(last_attempt(files, s.piece, s.decisions.rejected).files, copy)
         except Refused:
             return CHANGED
         if copy.digest() != s.digest and [digest.hex() for digest in copy.files.values()] != [s.only_file]:

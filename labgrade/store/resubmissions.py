@@ -56,25 +56,25 @@ def continued(s: Submission, before: Submission | None) -> Submission:
     if before is None:
         return s
     if before.decisions.rejected:
-        s = examine(s.name, s.handed_in, before.decisions)
+        s = examine(s.name, s.handed_in, before.decisions, s.piece)
     return _with_decisions_of(before, s)
 
 
 def examine_again(stored: Submission, read: ReadName, file: str | None = None) -> Submission:
     """Examine the files of a stored submission as they are now. Raises GradingError.
 
-    `file` is one of its several Rafts, which counts from now on, or the path of a file that replaces the submission's.
+    `file` is one of its several solutions, which counts from now on, or the path of a file that replaces them.
     """
     files = stored.files_on_disk(read)
-    if file and not (files and last_attempt(files).rivals_of(file)):
+    if file and not (files and last_attempt(files, stored.piece).rivals_of(file)):
         files = _replacing_files(stored, Path(os.path.abspath(file)), read)
     if not files:
         raise GradingError(f"{one_line(str(stored.path))} is gone: name the file of {stored.name} with --file")
     rejected = set(stored.decisions.rejected)
-    if chosen := file and last_attempt(files).rivals_of(file):
+    if chosen := file and last_attempt(files, stored.piece).rivals_of(file):
         rejected = (rejected | chosen[1]) - {chosen[0]}
     stored = stored.deciding(rejected=tuple(sorted(rejected)), removed=False)
-    s = _with_decisions_of(stored, examine(stored.name, files, stored.decisions))
+    s = _with_decisions_of(stored, examine(stored.name, files, stored.decisions, stored.piece))
     if s.upload < stored.upload:  # Canvas accepts feedback only for a file of the last attempt
         s = s.deciding(replaced_upload=stored.upload)
     if s.platform or (s.path == stored.path and not stored.has_substitute):
@@ -88,17 +88,18 @@ def examine_again(stored: Submission, read: ReadName, file: str | None = None) -
 
 
 def _replacing_files(stored: Submission, file: Path, read: ReadName) -> list[HandedInFile]:
+    option = f"--file {one_line(file.name)}"
     if not file.exists():
-        raise GradingError(f"--file {one_line(file.name)}: there is no such file, and {stored.name} has no such Raft")
+        raise GradingError(f"{option}: there is no such file, and {stored.name} has no such {stored.piece.name}")
     (files,) = group_files([file], read)
     name = files[-1].name
     if name.platform and stored.platform and name.id != stored.id:
-        raise GradingError(f"--file {one_line(file.name)} is another submission than {stored.name}: pass it to `grade`")
-    attempt = last_attempt(files)
-    rafts = [raft.path for raft in attempt.rafts]
-    if file.is_file() and rafts and file not in rafts and not attempt.rivals_of(str(file)):
+        raise GradingError(f"{option} is another submission than {stored.name}: pass it to `grade`")
+    attempt = last_attempt(files, stored.piece)
+    solutions = [solution.path for solution in attempt.solutions]
+    if file.is_file() and solutions and file not in solutions and not attempt.rivals_of(str(file)):
         raise GradingError(
-            f"--file {one_line(file.name)} has no Raft of the student's own: to grade it all the same, copy it to "
+            f"{option} has no {stored.piece.name} of the student's own: to grade it all the same, copy it to "
             "another folder, and name the copy"
         )
     return files
@@ -130,11 +131,11 @@ def _twin_folders(found: Sequence[Submission], earlier: Collection[Submission]) 
 
 
 def _file_of(submission: Submission) -> Path:
-    """The file's name. If many students may use this name, as with raft.py, the folder's name comes before it."""
+    """The file's name. If many students may use this name, the folder's name comes before it."""
     return submission.path.relative_to(_folder_of(submission))
 
 
 def _folder_of(submission: Submission) -> Path:
     """The folder with the submissions of the class."""
     path = submission.path
-    return path.parent if names_a_person(path.stem) else path.parent.parent
+    return path.parent if names_a_person(path.stem, submission.piece) else path.parent.parent

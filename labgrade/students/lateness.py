@@ -52,8 +52,8 @@ def _has_deadline(student: Student) -> bool:
 
 
 def _reason_to_be_in_time(s: Submission, students: Sequence[Student]) -> str:
-    if s.has_punctual_raft:
-        return "the file with the Raft that is graded came in time"
+    if s.has_punctual_solution:
+        return f"the file with the {s.piece.name} that is graded came in time"
     if s.platform.lists_status and s.decisions.rejected:
         return "the staff has chosen one of its attempts, and the class list tells only about the last one"
     if s.platform.lists_status and s.decisions.assigned:

@@ -25,7 +25,7 @@ from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import ExportName
 from labgrade.students.roster import Roster, Student
 from labgrade.students.roster_columns import KINDS
-from labgrade.submissions.export_names import GENERAL, names_a_person, without_suffix
+from labgrade.submissions.export_names import GENERAL, general_names, names_a_person, without_suffix
 from labgrade.submissions.submission import Submission
 
 MIN_LENGTH = 4  # characters of an ID or name in step 2; a shorter ID may be the number of something else
@@ -90,7 +90,8 @@ class Lookup:
             return self._clues_with_any_number(s) if s.platform.numbers_groups else self._clues_with_user_number(s)
         stem = without_suffix(s.path.name)
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
-        return self._whole(s.path.name) or self._in_text(stem if names_a_person(stem) else s.path.parent.name)
+        text = stem if names_a_person(stem, s.piece) else s.path.parent.name
+        return self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
 
     def _assigned_clues(self, s: Submission) -> list[Clue]:
         """The staff has named a student. If the file's name fits several groups, that also tells which one it is."""
@@ -150,15 +151,16 @@ class Lookup:
             return [Clue(s.student, [*outsiders, *members])]
         return [Clue(s.student, members, is_group=True, is_personal=False)]
 
-    def _in_text(self, text: str) -> list[Clue]:
-        return self._whole(text) or self._among_other_words(text) or self._part_of_name(text)
+    def _in_text(self, text: str, general: set[str] = GENERAL) -> list[Clue]:
+        """The clues in a text. The `general` words are no part of anybody's name."""
+        return self._whole(text) or self._among_other_words(text, general) or self._part_of_name(text, general)
 
     def _whole(self, text: str) -> list[Clue]:
         members = self._by_group.get(_group_key(text), [])
         found = [*self.called(text), *members]
         return [Clue(text, found, is_personal=not members)] if found else []
 
-    def _among_other_words(self, text: str) -> list[Clue]:
+    def _among_other_words(self, text: str, general: set[str]) -> list[Clue]:
         all_words = words(text)
         ends = range(len(all_words) + 1)
         spans = [range(first, end) for first in ends for end in ends if first < end]
@@ -170,10 +172,11 @@ class Lookup:
             return clues
         # Beside an ID or an address, a first or last name is a clue, too
         rest = [word for word in all_words if len(word) >= MIN_WORD and not any(word in part for part in longest)]
-        return [*clues, *(clue._replace(is_guess=False) for word in rest if clues for clue in self._part_of_name(word))]
+        more = [clue for word in rest if clues for clue in self._part_of_name(word, general)]
+        return [*clues, *(clue._replace(is_guess=False) for clue in more)]
 
-    def _part_of_name(self, text: str) -> list[Clue]:
-        part = set(words(text)) - GENERAL
+    def _part_of_name(self, text: str, general: set[str]) -> list[Clue]:
+        part = set(words(text)) - general
         found = [student for student in self._roster.students if part and part <= set(words(student.name))]
         is_guess = any(part != set(words(student.name)) for student in found)
         return [Clue(text, _with_same_accents(found, text), is_guess=is_guess)] if found else []

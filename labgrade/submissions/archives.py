@@ -72,7 +72,7 @@ def unpack(copy: Copy, file: IO[bytes], kind: Kind) -> None:
 
 
 def _unzip(copy: Copy, file: IO[bytes]) -> None:
-    _check_directory(file, copy.label, copy.limits.entries)
+    _check_directory(file, copy.label, copy.limits.entries, copy.advice)
     with _open_zip(file) as whole:
         for info in whole.infolist():
             mode = info.external_attr >> 16 if info.create_system == 3 else 0  # 3: made on Unix
@@ -101,7 +101,7 @@ def _name_of(info: zipfile.ZipInfo) -> str:
     return info.filename.replace("\\", "/")  # some programs on Windows write backslashes
 
 
-def _check_directory(file: IO[bytes], label: str, entries: int) -> None:
+def _check_directory(file: IO[bytes], label: str, entries: int, advice: str = "") -> None:
     """Refuse a zip with a huge directory before zipfile reads all of it into memory."""
     end = file.seek(0, io.SEEK_END)
     file.seek(max(0, end - 65_557))  # the size of the longest end record
@@ -111,7 +111,7 @@ def _check_directory(file: IO[bytes], label: str, entries: int) -> None:
         raise zipfile.BadZipFile("its end is missing")
     count, size = struct.unpack_from("<HL", tail, at + 10)
     if count > entries or size > entries * 200:  # bytes of an entry with its name
-        raise Refused(f"{label} holds more than {entries:,} entries: hand in the Raft alone")
+        raise Refused(f"{label} holds more than {entries:,} entries: {advice}")
 
 
 def _untar(copy: Copy, file: IO[bytes]) -> None:
@@ -119,7 +119,7 @@ def _untar(copy: Copy, file: IO[bytes]) -> None:
     file.seek(0)
     content = next((decompress(file) for magic, decompress in MAGIC.items() if head.startswith(magic)), file)
     # A compressed tar must be read to its end, with its ignored files. So it may unpack to ten times the limit
-    stream = _Bounded(content, 10 * copy.limits.size, copy.label)
+    stream = _Bounded(content, 10 * copy.limits.size, copy)
     with tarfile.open(mode="r|", fileobj=cast(IO[bytes], stream)) as whole:
         while (info := whole.next()) is not None:
             whole.members = []  # type: ignore[attr-defined]  # tarfile would keep them all
@@ -153,14 +153,14 @@ def _make_place(copy: Copy, name: str) -> str | None:
 class _Bounded:
     """A stream that raises Refused after a number of bytes, because a few compressed bytes can unpack to terabytes."""
 
-    def __init__(self, stream: Reader, limit: int, label: str) -> None:
+    def __init__(self, stream: Reader, limit: int, copy: Copy) -> None:
         self._stream = stream
         self._left = limit
-        self._label = label
+        self._copy = copy
 
     def read(self, size: int = PIECE, /) -> bytes:
         piece = self._stream.read(min(size, self._left + 1))
         self._left -= len(piece)
         if self._left < 0:
-            raise Refused(f"{self._label} unpacks to far more than it is: hand in the Raft alone")
+            raise Refused(f"{self._copy.label} unpacks to far more than it is: {self._copy.advice}")
         return piece

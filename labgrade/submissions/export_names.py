@@ -14,9 +14,12 @@ from pathlib import Path
 
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import ExportName, HandedInFile
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.record import Piece
 
 RESERVED = re.compile(r"(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³])(\..*)?", re.IGNORECASE)  # by Windows
-GENERAL = {"raft", "myraft", "solution", "submission", "main", "lab"}  # names of files that name nobody
+GENERAL = {"solution", "submission", "main", "lab", *(Path(file).stem for file in DEFAULT_LAB.subject.usual_files)}
+"""The names of files that name nobody in any lab."""
 
 ReadName = Callable[[str], ExportName]
 """Chooses one reading of a file's name. labgrade.students.readings does this with the class list."""
@@ -49,13 +52,18 @@ def safe_name(text: str) -> str:
 
 
 def without_suffix(file: str) -> str:
-    """`raft` for `raft.py` and `raft.tar.gz`."""
+    """`mine` for `mine.py` and `mine.tar.gz`."""
     return re.sub(r"(\.tar)?\.\w+$", "", file)
 
 
-def names_a_person(stem: str) -> bool:
-    """Whether a file's name without its suffix may tell whose it is. `raft` does not."""
-    return len(stem) > 1 and stem.lower() not in GENERAL
+def general_names(piece: Piece) -> set[str]:
+    """The names of files that any student may use for a piece, in lower case and without suffixes."""
+    return GENERAL | {Path(file).stem.lower() for file in piece.usual_files}
+
+
+def names_a_person(stem: str, piece: Piece) -> bool:
+    """Whether a file's name without its suffix may tell whose it is."""
+    return len(stem) > 1 and stem.lower() not in general_names(piece)
 
 
 def group_files(paths: Sequence[Path], read: ReadName) -> list[list[HandedInFile]]:

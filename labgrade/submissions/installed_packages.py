@@ -9,16 +9,17 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from labgrade.submissions.find_raft import LAB
+from labgrade.submissions.find_solution import LAB
+from labrun.lab_files import STUDENT_PACKAGES
 
-# The files are searched and not parsed, because a submission may have megabytes of Python beside its Raft.
+# The files are searched and not parsed, because a submission may have megabytes of Python beside its solution.
 _IMPORT = re.compile(
     rb"""^[ \t]*from[ \t]+(\w+)[\w.]*[ \t]+import\b
     | (?:^|[:;])[ \t]*import[ \t]+([\w., \t]+)
     | (?:import_module|__import__)\([ \t]*["'](\w+)""",
     re.MULTILINE | re.VERBOSE,
 )
-_NOT_THE_STUDENTS = LAB - {"raft", "kvraft"}  # folders and files of a whole handout
+_NOT_THE_STUDENTS = LAB - set(STUDENT_PACKAGES)  # folders and files of a whole handout
 
 
 def packages_of(folder: Path) -> tuple[str, ...]:

@@ -1,10 +1,10 @@
 """Choose the files that a student handed in last, among all that Moodle or Canvas has exported for the student.
 
 A download has only each student's last attempt. But a second download may lie beside the first one, or be unpacked over
-it, and a student may hand in two Rafts at once. Canvas's numbers tell which file is newer, and for Moodle the files'
-times do. Files whose numbers or times are close together may belong to one attempt, so a person must choose
-(`regrade NAME --file FILE`). Until then the usual rules choose the Raft (labgrade.submissions.find_raft), and the score
-is not uploaded.
+it, and a student may hand in two solutions at once. Canvas's numbers tell which file is newer, and for Moodle the
+files' times do. Files whose numbers or times are close together may belong to one attempt, so a person must choose
+(`regrade NAME --file FILE`). Until then the usual rules choose the solution (labgrade.submissions.find_solution), and
+the score is not uploaded.
 """
 
 from __future__ import annotations
@@ -19,15 +19,16 @@ from pathlib import Path
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import HandedInFile, Platform
 from labgrade.submissions.export_names import plain_name
-from labgrade.submissions.find_raft import LAB, Source
+from labgrade.submissions.find_solution import LAB, Source
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
-from labgrade.submissions.submission_copy import can_hold_raft, choose_solution, copy_submission
+from labgrade.submissions.submission_copy import can_hold_solution, choose_solution, copy_submission
 from labrpc.harness.wording import listed, one_line, shown_path
+from labrun.labs.record import Piece
 
 
 @dataclass(frozen=True)
 class Candidate:
-    """A file with a Raft, or a student's files in one download."""
+    """A file with a solution, or a student's files in one download."""
 
     path: Path  # the file, or the folder of the download
     files: tuple[HandedInFile, ...]
@@ -36,7 +37,7 @@ class Candidate:
 
     @property
     def key(self) -> str:
-        """Identify the candidate in a decision. The same Raft under another name is a new attempt."""
+        """Identify the candidate in a decision. The same solution under another name is a new attempt."""
         name = self.files[0].name if self.path == self.files[0].path else plain_name(self.path.name)
         return f"{self.digest} {name.file}"
 
@@ -54,7 +55,9 @@ class Attempt:
     doubts: list[str] = field(default_factory=list)  # which candidates were left out
     undecided: list[str] = field(default_factory=list)  # labels of the candidates among which a person must choose
     contests: list[list[Candidate]] = field(default_factory=list)  # the candidates that competed with each other
-    rafts: list[HandedInFile] = field(default_factory=list)  # of several uploads, those with the Raft that counts
+    solutions: list[HandedInFile] = field(
+        default_factory=list
+    )  # of several uploads, those with the solution that counts
 
     def came_after(self, new: Candidate, old: Candidate) -> bool:
         """Whether the platform's numbers or times show that `new` is from a later attempt."""
@@ -69,21 +72,21 @@ class Attempt:
         return None
 
 
-def last_attempt(files: Sequence[HandedInFile], rejected: Collection[str] = ()) -> Attempt:
+def last_attempt(files: Sequence[HandedInFile], piece: Piece, rejected: Collection[str] = ()) -> Attempt:
     """Choose among the files of one submission. `rejected` are keys of candidates that a person has ruled out."""
     platform = files[-1].name.platform
     attempt = Attempt(platform, list(files))
     if platform.numbers_uploads:  # two downloads have the same file under the same number
         attempt.files = list({file.name.upload: file for file in files}.values())
     elif len({file.path.parent for file in files}) > 1:
-        newest = max(_contest(attempt, _downloads(files), rejected), key=lambda download: download.newest.time)
+        newest = max(_contest(attempt, _downloads(files, piece), rejected), key=lambda download: download.newest.time)
         attempt.files = list(newest.files)
-    uploads = [file for file in _uploads(attempt.files) if can_hold_raft(file.path)] if platform else []
+    uploads = [file for file in _uploads(attempt.files) if can_hold_solution(file.path)] if platform else []
     if len(uploads) > 1:
-        rafts = _rafts(uploads)
-        left = _contest(attempt, rafts, rejected)
-        attempt.rafts = [raft.files[0] for raft in left]
-        if left_out := {raft.path for raft in rafts if raft not in left}:
+        solutions = _solutions(uploads, piece)
+        left = _contest(attempt, solutions, rejected)
+        attempt.solutions = [one.files[0] for one in left]
+        if left_out := {one.path for one in solutions if one not in left}:
             attempt.files = [file for file in _uploads(attempt.files) if file.path not in left_out]
     return attempt
 
@@ -124,51 +127,54 @@ def _uploads(files: Sequence[HandedInFile]) -> list[HandedInFile]:
     return found
 
 
-def _downloads(files: Sequence[HandedInFile]) -> list[Candidate]:
+def _downloads(files: Sequence[HandedInFile], piece: Piece) -> list[Candidate]:
     found = []
     for folder in dict.fromkeys(file.path.parent for file in files):
         own = tuple(file for file in files if file.path.parent == folder)
         with scratch_folder() as scratch, contextlib.suppress(Refused):
-            copy = Copy(scratch)
+            copy = Copy(scratch, piece)
             copy_submission(own, copy)
         found.append(Candidate(folder, own, copy.digest(), shown_path(folder)))
     return found
 
 
-def _rafts(uploads: Sequence[HandedInFile]) -> list[Candidate]:
-    """The uploads that hold a Raft of the student's own, except modules that another one of them imports."""
+def _solutions(uploads: Sequence[HandedInFile], piece: Piece) -> list[Candidate]:
+    """The uploads that hold a solution of the student's own, except modules that another one of them imports."""
     found: dict[Candidate, Collection[str]] = {}
     for file in uploads:
         path, label = file.path, file.name.file
         try:
-            code = _read_raft(file)
+            code = _read_solution(file, piece)
         except Refused:  # it may be the last attempt, so an older one must not be graded in its place
             found[Candidate(path, (file,), f"unreadable {path.name}", label)] = ()
             continue
-        source = Source.of(code, "raft.py")
-        is_module = without_python_suffix(path.name) is not None and file.own_name not in ("raft.py", "myraft.py")
-        has_make = source.defines or (b"Make" in code and (source.problem or not is_module))
-        if has_make and not source.shipped and not file.own_name.startswith("test_"):
+        source = Source.of(code, piece.usual_files[0], piece)
+        is_module = without_python_suffix(path.name) is not None and file.own_name not in piece.usual_files
+        has_entry = source.defines or (
+            piece.entry_points[0].name.encode() in code and (source.problem or not is_module)
+        )
+        if has_entry and not source.shipped and not file.own_name.startswith("test_"):
             found[Candidate(path, (file,), hashlib.sha256(code).hexdigest(), label)] = source.imports
     imported = set(itertools.chain(*found.values())) - LAB
-    return [raft for raft in found if without_python_suffix(raft.files[0].own_name) not in imported]
+    return [one for one in found if without_python_suffix(one.files[0].own_name) not in imported]
 
 
-def _read_raft(upload: HandedInFile) -> bytes:
-    """The code of a Python file, or of the Raft in an archive or a folder; empty if these hold no Raft.
+def _read_solution(upload: HandedInFile, piece: Piece) -> bytes:
+    """The code of a Python file, or of the solution in an archive or a folder; empty if these hold no solution.
 
-    Raises Refused if the upload cannot be read, or holds a Raft that cannot be graded.
+    Raises Refused if the upload cannot be read, or holds a solution that cannot be graded.
     """
     if without_python_suffix(upload.path.name) is not None:
         with open_file(upload.path, one_line(upload.path.name)) as file:
             return file.read(Copy.limits.source)
     with scratch_folder() as scratch:
-        copy = Copy(scratch)
+        copy = Copy(scratch, piece)
         layout = copy_submission([upload], copy)
         try:
             solution = scratch / choose_solution(copy, layout).solution
         except Refused:
-            if any(b"def Make" in file.read_bytes() for file in scratch.rglob("*.py") if file.is_file()):
+            definition = f"def {piece.entry_points[0].name}".encode()
+            if any(definition in file.read_bytes() for file in scratch.rglob("*.py") if file.is_file()):
                 raise
             return b""
         return (solution / "__init__.py" if solution.is_dir() else solution).read_bytes()

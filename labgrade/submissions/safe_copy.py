@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
+from labrun.labs.record import Piece
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower
@@ -53,7 +54,8 @@ class Copy:
 
     limits = Limits()
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, piece: Piece) -> None:
+        self.piece = piece  # that the submission should contain
         self.root = root  # the folder of the copy that `files` are relative to
         self.below = ""  # the folder below `root` that receives files now, with a slash at its end
         self.files: dict[str, bytes] = {}  # the digest of each file, by its path
@@ -62,6 +64,11 @@ class Copy:
         self._size = 0
         self._entries = 0
         self._notes: list[str] = []
+
+    @property
+    def advice(self) -> str:
+        """The end of the reason why a submission is too large."""
+        return f"hand in the {self.piece.name} alone"
 
     def digest(self) -> str:
         """A hash of all names and contents."""
@@ -80,7 +87,7 @@ class Copy:
     def store(self, name: str, file: Reader) -> None:
         """Copy one file."""
         if len(self.files) >= self.limits.files:
-            raise Refused(f"{self.label} holds more than {self.limits.files:,} files: hand in the Raft alone")
+            raise Refused(f"{self.label} holds more than {self.limits.files:,} files: {self.advice}")
         whole = hashlib.sha256()
         size = 0
         try:
@@ -93,14 +100,14 @@ class Copy:
                 size += len(piece)
                 if self._size + size > self.limits.size:
                     limit = f"{self.limits.size / MEGABYTE:g} MB"
-                    raise Refused(f"{self.label} holds more than {limit}, at {one_line(name)}: hand in the Raft alone")
+                    raise Refused(f"{self.label} holds more than {limit}, at {one_line(name)}: {self.advice}")
                 whole.update(piece)
                 copy.write(piece)
         self._size += size
         self.files[name] = whole.digest()
 
     def name_python_files(self) -> None:
-        """If there is no Python file, correct the names of files such as RAFT.PY and raft.py.txt."""
+        """If there is no Python file, correct the names of files such as MINE.PY and mine.py.txt."""
         if any(name.endswith(".py") for name in self.files):
             return
         for name in sorted(self.files):
@@ -112,9 +119,9 @@ class Copy:
     def count_entry(self, depth: int) -> None:
         self._entries += 1
         if self._entries > self.limits.entries:
-            raise Refused(f"{self.label} holds more than {self.limits.entries:,} entries: hand in the Raft alone")
+            raise Refused(f"{self.label} holds more than {self.limits.entries:,} entries: {self.advice}")
         if depth > self.limits.depth:
-            raise Refused(f"{self.label} nests folders more than {self.limits.depth} deep: hand in the Raft alone")
+            raise Refused(f"{self.label} nests folders more than {self.limits.depth} deep: {self.advice}")
 
     def add_folder(self, top: Path) -> None:
         """Copy the files of a folder, and of the folders in it."""
@@ -143,7 +150,7 @@ class Copy:
 
 
 def without_python_suffix(name: str) -> str | None:
-    """`raft` for raft.py, for RAFT.PY, and for raft.py.txt, as mail programs and Windows save it; None for others."""
+    """`mine` for mine.py, for MINE.PY, and for mine.py.txt, as mail programs and Windows save it; None for others."""
     found = re.fullmatch(r"(.*)\.py(\.txt)?", name, re.IGNORECASE | re.DOTALL)
     return found[1] if found else None
 

@@ -7,11 +7,13 @@ are no evidence, and are left out.
 from __future__ import annotations
 
 import ast
-import functools
+import contextlib
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 
-from labrun.lab_files import REFERENCE_RAFT
+from labgrade.base.own_lab_files import public_files
+from labgrade.base.syllabus import Syllabus
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
 REFERENCE = "the lab's reference solution"
@@ -19,13 +21,13 @@ CLASSES_OF_LAB = {
     *("Checks", "Delays", "LabFailure", "LeakWarning", "LocksAtLine", "RaftWithoutKill"),
     *("Services", "SnapshotRaft", "Stacks", "Trial", "Unread"),
 }
-"""One class of each of the lab's longer files, in any release, that may lie beside a student's Raft."""
+"""One class of each of the lab's longer files, in any release, that may lie beside a student's solution."""
 
 
 def outline(tree: ast.AST, least: int = LEAST) -> str:
     """A digest of a file's syntax tree without names and texts.
 
-    It is "" if the tree has fewer than `least` nodes, and for the lab's own files except raft.py.
+    It is "" if the tree has fewer than `least` nodes, and for the lab's own files except its solutions.
     """
     if any(isinstance(node, ast.ClassDef) and node.name in CLASSES_OF_LAB for node in ast.iter_child_nodes(tree)):
         return ""
@@ -44,16 +46,23 @@ def _is_docstring(node: ast.AST) -> bool:
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
-@functools.cache
-def _outline_of_reference() -> str:
-    return outline(ast.parse(REFERENCE_RAFT.read_bytes()))
+def _outlines_of(files: Iterable[Path]) -> Iterator[str]:
+    """The outlines of the lab's files, without those that are missing or cannot be parsed."""
+    for file in files:
+        with contextlib.suppress(OSError, SyntaxError):
+            yield outline(ast.parse(file.read_bytes()))
 
 
-def alike(outlines: Mapping[str, Iterable[str]]) -> list[list[str]]:
-    """Groups of submissions that share a file, from the outlines of each submission's files."""
-    sharing = {_outline_of_reference(): [REFERENCE]}
+def alike(outlines: Mapping[str, Iterable[str]], syllabus: Syllabus) -> list[list[str]]:
+    """Groups of submissions that share a file, from the outlines of each submission's files. Raises GradingError."""
+    home, main = syllabus.first.home, syllabus.piece.files[0]
+    given = set()
+    if lab := syllabus.own_lab:
+        given = set(_outlines_of(file for file in public_files(lab).values() if file.suffix == ".py"))
+    sharing = {digest: [REFERENCE] for digest in _outlines_of([home / main.reference])}
     for name, own in outlines.items():
-        for digest in dict.fromkeys(filter(None, own)):
-            sharing.setdefault(digest, []).append(name)
+        for digest in dict.fromkeys(own):
+            if digest and digest not in given:
+                sharing.setdefault(digest, []).append(name)
     groups = dict.fromkeys(tuple(names) for names in sharing.values() if len(names) > 1)
     return list(map(list, groups))

@@ -12,15 +12,22 @@ import msgspec
 from labgrade.platforms import platform_called
 from labgrade.platforms.common import Platform
 from labgrade.submissions.decisions import Decisions
-from labgrade.submissions.submission import Submission
+from labgrade.submissions.submission import DEFAULT_PIECE, Submission
+from labrun.labs.own import own_piece
 
 DECISIONS = [field.name for field in dataclasses.fields(Decisions) if field.name != "late"]
+PUNCTUAL = "has_punctual_raft"  # the released key of Submission.has_punctual_solution
 
 
 def as_fields(s: Submission) -> dict[str, Any]:
     """Convert a submission to JSON's types. Paths become base64, because their bytes may be no UTF-8."""
     fields = msgspec.to_builtins(s, enc_hook=lambda x: x.name if isinstance(x, Platform) else os.fsencode(x))
     decisions = fields.pop("decisions")
+    fields[PUNCTUAL] = fields.pop("has_punctual_solution")
+    del fields["piece"]
+    if s.piece != DEFAULT_PIECE:
+        (file,) = s.piece.files
+        fields["own_piece"] = [file.reference, file.skeleton, *(entry.name for entry in s.piece.entry_points)]
     return {**fields, "decided": decisions.pop("late") is not None, **decisions}
 
 
@@ -29,6 +36,9 @@ def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> 
     facts: dict[str, Any] = {name: tuple(x) if isinstance(x, list) else x for name, x in fields.items()}
     decisions = {name: facts.pop(name) for name in DECISIONS if name in facts}
     platform, decided = platform_called(facts.pop("platform", "")), facts.pop("decided", None)
+    facts["has_punctual_solution"] = facts.pop(PUNCTUAL, False)
+    if "own_piece" in facts:
+        facts["piece"] = own_piece(*facts.pop("own_piece"))
     s = Submission(path, files=files, platform=platform, **facts)
     if decided is None:  # earlier releases did not store it
         decided = s.late != s.export_name.late

@@ -1,4 +1,4 @@
-"""Submissions: what a student handed in, which file in it is the Raft, and a clean copy to run.
+"""Submissions: what a student handed in, which file in it is the solution, and a clean copy to run.
 
 `look` examines each submission once, before anything runs. `take` makes the copy that is run, by the same steps:
 labgrade.submissions.export_names finds the files of one student, labgrade.submissions.last_attempt leaves out those of
@@ -27,6 +27,10 @@ from labgrade.submissions.last_attempt import Attempt, last_attempt
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
 from labgrade.submissions.submission_copy import choose_solution, copy_submission
 from labrpc.harness.wording import one_line
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.record import Piece
+
+DEFAULT_PIECE = DEFAULT_LAB.subject
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,10 +44,11 @@ class Submission:
     late: bool = False  # labgrade.students.lateness decides it
     platform: Platform = NO_PLATFORM  # from which the file was exported
     files: tuple[Path, ...] = ()  # all files, the newest last, if there are several; otherwise empty
+    piece: Piece = field(default=DEFAULT_PIECE, repr=False)  # that the grader looks for in it
 
     # Found in the copy
-    solution: str = ""  # the argument of --raft in the copy's folder: a path such as "random.py", or a dotted module
-    called: str = ""  # the student's argument of --raft, in the student's folder of the lab
+    solution: str = ""  # the value of the piece's option in the copy's folder: a path such as "random.py", or a module
+    called: str = ""  # the same in the student's folder of the lab
     how: str = ""  # the file that was chosen as the solution, and why
     digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
@@ -52,7 +57,7 @@ class Submission:
     notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
     doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
     undecided: tuple[str, ...] = ()  # files among which a person must choose (labgrade.submissions.last_attempt)
-    has_punctual_raft: bool = False  # whether Canvas has not marked the Raft's file as late, but a newer file
+    has_punctual_solution: bool = False  # whether Canvas has not marked the solution's file as late, but a newer file
     reason: str = ""  # why it cannot be graded; "" if it can
     log: str = field(default="", repr=False)  # the traceback of an unexpected error
 
@@ -93,7 +98,7 @@ class Submission:
 
     @property
     def attempt(self) -> Attempt:
-        return last_attempt(self.handed_in, self.decisions.rejected)
+        return last_attempt(self.handed_in, self.piece, self.decisions.rejected)
 
     def read_name(self, text: str) -> ExportName:
         """Read a file's name as that of this student's export, or else as a plain name."""
@@ -122,12 +127,15 @@ class Submission:
 
 
 def look(
-    paths: Iterable[str | os.PathLike[str]], reserved: Iterable[str] = (), read: ReadName = parse_name
+    paths: Iterable[str | os.PathLike[str]],
+    reserved: Iterable[str] = (),
+    read: ReadName = parse_name,
+    piece: Piece = DEFAULT_PIECE,
 ) -> list[Submission]:
     """Examine each submission and name it. `reserved` are names that no submission may get, such as "index.html"."""
     grouped = group_files([Path(os.path.abspath(path)) for path in paths], read)
     names = result_names([files[-1] for files in grouped], reserved)
-    return [examine(name, files, Decisions()) for name, files in zip(names, grouped, strict=True)]
+    return [examine(name, files, Decisions(), piece) for name, files in zip(names, grouped, strict=True)]
 
 
 def unexamined(name: str, files: Sequence[HandedInFile]) -> Submission:
@@ -137,16 +145,16 @@ def unexamined(name: str, files: Sequence[HandedInFile]) -> Submission:
     return Submission(path, name, facts.student, facts.id, facts.late, facts.platform, several)
 
 
-def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions) -> Submission:
+def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piece: Piece) -> Submission:
     """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
-    s = replace(unexamined(name, files), decisions=decisions)
+    s = replace(unexamined(name, files), decisions=decisions, piece=piece)
     with scratch_folder() as scratch:
-        copy = Copy(scratch)
+        copy = Copy(scratch, piece)
         try:
             attempt = s.attempt
             copy.doubts += attempt.doubts
-            is_punctual = s.late and any(not raft.name.late for raft in attempt.rafts)
-            s = replace(s, undecided=tuple(attempt.undecided), has_punctual_raft=is_punctual)
+            is_punctual = s.late and any(not file.name.late for file in attempt.solutions)
+            s = replace(s, undecided=tuple(attempt.undecided), has_punctual_solution=is_punctual)
             choice = choose_solution(copy, copy_submission(attempt.files, copy))
             s = replace(s, **choice._asdict(), packages=packages_of(scratch))
             s = replace(s, digest=copy.digest(), only_file=_digest_of_only_file(copy))
@@ -166,10 +174,10 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions) -> S
 def take(submission: Submission, destination: Path) -> None:
     """Copy a submission into the empty folder `destination`, to run it there.
 
-    A process that starts there finds the solution with `--raft` and `submission.solution`. Raises Refused if the
-    submission has changed since `look`.
+    A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if
+    the submission has changed since `look`.
     """
-    copy = Copy(destination)
+    copy = Copy(destination, submission.piece)
     copy_submission(submission.attempt.files, copy)
     if submission.digest not in ("", copy.digest()):
         raise Refused(f"{one_line(submission.path.name)} was changed while it was graded: grade it again")

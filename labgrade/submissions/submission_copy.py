@@ -4,9 +4,9 @@ A submission is a Python file, a folder, or an archive: a zip or a tar (plain, g
 only file of a folder, as in Moodle's export, or of another archive. labgrade.submissions.safe_copy decides what a copy
 leaves out.
 
-Moodle and Canvas may export several files for one student. If several of them can hold a Raft, they are copied into one
-folder, under the names that the student gave them; a single one is treated as the whole submission. An archive beside a
-raft.py is left out.
+Moodle and Canvas may export several files for one student. If several of them can hold a solution, they are copied into
+one folder, under the names that the student gave them; a single one is treated as the whole submission. An
+archive beside a file with the solution's usual name is left out.
 
 A copy keeps the names of its files, even `queue.py` and `random.py`. Therefore processes that run it must start
 with `python -P` and have the copy last on `sys.path`, so that it hides no module of Python or of the lab.
@@ -24,7 +24,7 @@ from typing import IO, NamedTuple
 from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
 from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
-from labgrade.submissions.find_raft import LAB, Choice, choose, choose_file
+from labgrade.submissions.find_solution import LAB, Choice, choose, choose_file
 from labgrade.submissions.safe_copy import (
     Copy,
     Refused,
@@ -75,13 +75,13 @@ def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> Layout:
 
 
 def choose_solution(copy: Copy, layout: Layout) -> Choice:
-    """Choose the Raft among the files of a copy (labgrade.submissions.find_raft). Raises Refused."""
+    """Choose the solution among the files of a copy (labgrade.submissions.find_solution). Raises Refused."""
     if layout.single_file:
         return choose_file(copy, layout.single_file, layout.own_name)
     return choose(copy, rivals=layout.is_merged)
 
 
-def can_hold_raft(path: Path) -> bool:
+def can_hold_solution(path: Path) -> bool:
     """Whether a path is a folder, or has the name of a Python file or an archive."""
     return is_folder(path) or without_python_suffix(path.name) is not None or kind_by_name(path.name) != ""
 
@@ -90,7 +90,8 @@ def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
     """Copy a submission's only file, and return its name in the copy."""
     stem = without_python_suffix(own)
     if stem is None:
-        raise Refused(f"{one_line(own)} is neither a Python file nor a folder, a zip or a tar: hand in raft.py")
+        usual = copy.piece.usual_files[0]
+        raise Refused(f"{one_line(own)} is neither a Python file nor a folder, a zip or a tar: hand in {usual}")
     is_safe = re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", stem) and len(own) < 100
     name = f"{stem if is_safe else 'solution'}.py"
     copy.store(name, file)
@@ -106,12 +107,12 @@ def _make_root(copy: Copy, name: str) -> None:
 
 
 def _only_archive(folder: Path) -> Path | None:
-    """Return the only archive in a folder, if its other files cannot hold a Raft: a report, for example."""
+    """Return the only archive in a folder, if its other files cannot hold a solution: a report, for example."""
     try:
         files = [path for path in folder.iterdir() if not is_ignored(path.name)]
     except OSError:  # copying the folder fails too, and gives the reason
         return None
-    files = list(filter(can_hold_raft, files)) or files
+    files = list(filter(can_hold_solution, files)) or files
     if len(files) != 1 or files[0].suffix.lower() == ".py" or files[0].is_symlink() or not files[0].is_file():
         return None
     with open_file(files[0], one_line(files[0].name)) as file:
@@ -119,9 +120,9 @@ def _only_archive(folder: Path) -> Path | None:
 
 
 def _unpack_inner(copy: Copy) -> None:
-    """Unpack the only archive of a copy, if nothing else in it can hold a Raft."""
+    """Unpack the only archive of a copy, if nothing else in it can hold a solution."""
     for _ in range(3):
-        files = [name for name in copy.files if can_hold_raft(copy.root / name)]
+        files = [name for name in copy.files if can_hold_solution(copy.root / name)]
         if len(files) != 1:
             return
         name = files[0]
@@ -136,12 +137,12 @@ def _unpack_inner(copy: Copy) -> None:
 
 
 def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]:
-    """The files that can hold a Raft, by their names in the copy."""
+    """The files that can hold a solution, by their names in the copy."""
     parts: dict[str, HandedInFile] = {}
     for file in files:
         path, name, own = file.path, file.name, file.own_name
-        if name.text or not can_hold_raft(path):
-            copy.note(f"left out {one_line(own) or 'the online text'}: it can hold no Raft")
+        if name.text or not can_hold_solution(path):
+            copy.note(f"left out {one_line(own) or 'the online text'}: it can hold no {copy.piece.name}")
             continue
         if without_python_suffix(own) is None:
             own = safe_name(re.sub(r"(\.py)?(\.tar)?\.\w+$", "", own))
@@ -150,14 +151,15 @@ def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]
         elif own in parts:
             copy.doubts.append(f"{one_line(own)} was handed in twice: {one_line(name.file or path.name)} is graded")
         parts[own] = file
-    if "raft.py" in parts:
-        plain = parts["raft.py"].name
+    usual = copy.piece.usual_files[0]
+    if usual in parts:
+        plain = parts[usual].name
         for own in [own for own, (path, _) in parts.items() if kind_by_name(path.name)]:
             archive = parts.pop(own).name
             if archive.upload > plain.upload:
-                copy.doubts.append(f"raft.py is graded, and not {one_line(archive.file)}, which came after it")
+                copy.doubts.append(f"{usual} is graded, and not {one_line(archive.file)}, which came after it")
             else:
-                copy.note(f"left out {one_line(archive.file)}: raft.py was handed in beside it")
+                copy.note(f"left out {one_line(archive.file)}: {usual} was handed in beside it")
     return parts
 
 
@@ -179,6 +181,6 @@ def _copy_parts(parts: dict[str, HandedInFile], copy: Copy) -> None:
             copy.label = f"the {kind} {one_line(own)}"
             try:
                 unpack(copy, file, kind)
-            except Refused as e:  # the Raft may be in another file
+            except Refused as e:  # the solution may be in another file
                 copy.doubts.append(str(e))
             copy.label = whole

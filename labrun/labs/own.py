@@ -60,19 +60,24 @@ def _parse(file: Path, text: str) -> Lab:
     except (tomllib.TOMLDecodeError, msgspec.ValidationError, LabError) as e:
         reason = str(e).replace("Object ", "[lab] ").replace("`$", "`lab").replace("field", "key")
         raise LabError(f"{file}: {reason}") from None
-    entry_points = [EntryPoint("server", table.server, "peers, me, persister")]
-    if table.client:
-        entry_points.append(EntryPoint("client", table.client, "servers"))
-    piece = Piece(
+    piece = own_piece(table.solution, table.skeleton, table.server, table.client)
+    parts = tuple(Part(name, part.subject, part.tests) for name, part in table.parts.items())
+    return Lab(name=table.name, home=file.parent, tests=file.parent, parts=parts, pieces=(piece,), pages=table.pages)
+
+
+def own_piece(solution: str, skeleton: str, server: str, client: str = "") -> Piece:
+    """Return the piece that these keys of lab.toml describe."""
+    entry_points = [EntryPoint("server", server, "peers, me, persister")]
+    if client:
+        entry_points.append(EntryPoint("client", client, "servers"))
+    return Piece(
         name="solution",
         option=OPTION,
         help=HELP,
         entry_points=tuple(entry_points),
-        files=(File(table.solution, table.skeleton),),
-        usual_files=tuple(dict.fromkeys([PurePosixPath(table.solution).name, table.solution])),
+        files=(File(solution, skeleton),),
+        usual_files=tuple(dict.fromkeys([PurePosixPath(solution).name, solution])),
     )
-    parts = tuple(Part(name, part.subject, part.tests) for name, part in table.parts.items())
-    return Lab(name=table.name, home=file.parent, tests=file.parent, parts=parts, pieces=(piece,), pages=table.pages)
 
 
 def _check(table: _Table, folder: Path) -> None:

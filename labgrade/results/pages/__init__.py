@@ -62,7 +62,7 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
     anonymous = out / "anonymous"
     shutil.rmtree(anonymous, ignore_errors=True)
     anonymous.mkdir()
-    hidden = anonymize(grades)
+    hidden = anonymize(grades, grading.syllabus.piece)
     for g in hidden:
         replace_file(anonymous / f"{g.name}.html", _feedback(g, grading, {}))
     replace_file(anonymous / "index.html", _class_page(hidden, grading, None))

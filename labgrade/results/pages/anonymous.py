@@ -9,19 +9,19 @@ from dataclasses import replace
 
 from labgrade.results.grades import Grade
 from labgrade.submissions.export_names import names_a_person, parse_name, without_suffix
+from labrun.labs.record import Piece
 
-UNREADABLE = "no Raft could be read from this submission"
 FILE = re.compile(r"""[^\s'"(),:]+\.(?:py|zip|tar|gz|tgz)\b""")
 
 
-def anonymize(grades: Iterable[Grade]) -> list[Grade]:
+def anonymize(grades: Iterable[Grade], piece: Piece) -> list[Grade]:
     """Number the grades in an order that depends on the submissions' content and not on their names."""
     drawn = sorted(grades, key=lambda g: hashlib.sha256(f"{g.digest}{g.name}".encode()).digest())
     width = len(str(len(drawn)))
-    return [_hide(g, f"submission-{number:0{width}}") for number, g in enumerate(drawn, 1)]
+    return [_hide(g, f"submission-{number:0{width}}", piece) for number, g in enumerate(drawn, 1)]
 
 
-def _hide(g: Grade, own: str) -> Grade:
+def _hide(g: Grade, own: str, piece: Piece) -> Grade:
     """The grade under the name `own`, without names, digests, logs, pictures, and remarks for staff.
 
     The reason why a submission could not be read may list its files, so a general sentence replaces it.
@@ -29,11 +29,14 @@ def _hide(g: Grade, own: str) -> Grade:
     file = g.path.rpartition("/")[2]
     names = {g.name, g.student, g.id, without_suffix(file), without_suffix(parse_name(file).file)}
     names |= {word for word in re.split(r"\W+", f"{g.student} {g.names}") if len(word) > 2}
-    found = "|".join(map(re.escape, sorted(filter(names_a_person, names), key=len, reverse=True))) or r"(?!)"
+    personal = [name for name in names if names_a_person(name, piece)]
+    found = "|".join(map(re.escape, sorted(personal, key=len, reverse=True))) or r"(?!)"
     whole_words = re.compile(rf"(?<![^\W_])(?:{found})(?![^\W_])", re.IGNORECASE)  # an underscore separates words
 
     def hidden(text: str) -> str:
-        return UNREADABLE if text == g.reason != "" else FILE.sub("raft.py", whole_words.sub(own, text))
+        if g.reason and text == g.reason:
+            return f"no {piece.name} could be read from this submission"
+        return FILE.sub(piece.usual_files[0], whole_words.sub(own, text))
 
     tests = []
     for t in g.tests:

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 from conftest import REPOSITORY
+from labgrade.base.syllabus import Syllabus
 from labgrade.submissions.similar_submissions import REFERENCE, alike, outline
 from labgrade.submissions.submission import look
 
@@ -33,7 +34,7 @@ def test_disguised_copies_are_found_and_different_rafts_are_not(tmp_path: Path) 
     (tmp_path / "other/config.py").write_text((REPOSITORY / "raft/config.py").read_text())
     (tmp_path / "ours.py").write_text(disguised((REPOSITORY / "raft/raft.py").read_text()))
     found = {s.name: s.outlines for s in look(sorted(tmp_path.iterdir()))}
-    assert alike(found) == [[REFERENCE, "ours"], ["copy", "ticker"]]
+    assert alike(found, Syllabus()) == [[REFERENCE, "ours"], ["copy", "ticker"]]
 
 
 def test_files_of_another_release_are_no_evidence() -> None:
@@ -44,7 +45,7 @@ def test_files_of_another_release_are_no_evidence() -> None:
 
 
 def test_equal_files_of_one_submission_are_not_reported() -> None:
-    assert alike({"ann": ["1", "1"], "ben": ["2"]}) == []
+    assert alike({"ann": ["1", "1"], "ben": ["2"]}, Syllabus()) == []
 
 
 def test_short_files_have_no_outline() -> None:

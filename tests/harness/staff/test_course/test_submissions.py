@@ -22,7 +22,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labgrade.submissions import find_raft
+from labgrade.submissions import find_solution
 from labgrade.submissions.export_names import parse_name, safe_name
 from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
 from labgrade.submissions.submission import Submission, look, take
@@ -599,14 +599,14 @@ def test_submission_changed_during_grading_is_reported(tmp_path: Path) -> None:
 def test_unexpected_exception_affects_only_one_submission(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("a.py", "b.py", "c.py"):
         (tmp_path / name).write_text(MAKE)
-    parse = find_raft.Source.of
+    parse = find_solution.Source.of
 
-    def explode(code: bytes, name: str) -> object:
+    def explode(code: bytes, name: str, piece: object) -> object:
         if name == "b.py":
             raise RuntimeError("lone \ud800 surrogate")
-        return parse(code, name)
+        return parse(code, name, piece)
 
-    monkeypatch.setattr(find_raft.Source, "of", explode)
+    monkeypatch.setattr(find_solution.Source, "of", explode)
     a, b, c = look([tmp_path / name for name in ("a.py", "b.py", "c.py")])
     assert (a.reason, c.reason) == ("", "")
     assert b.reason == "b.py cannot be looked at (RuntimeError: lone \\ud800 surrogate): its log has the details"

@@ -1,4 +1,4 @@
-"""Choose the Raft of a submission (labrun.solution.in_folder), and tell graders about doubts and refusals."""
+"""Choose the solution of a submission (labrun.solution.in_folder), and tell graders about doubts and refusals."""
 
 from __future__ import annotations
 
@@ -11,71 +11,76 @@ from typing import NamedTuple
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
 from labrpc.harness.wording import listed, one_line
-from labrun.lab_files import RAFT_FILE
+from labrun.labs import LABS
+from labrun.labs.own import FILE_NAME
 from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
 
 __all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
 
-OWN_COPY = "myraft.py"  # the name that the manual suggests to students who have no handout
+_YIELDING = {lab.package for lab in LABS if lab.sign_of_package}  # packages that a student's module may replace
 
 
 class Choice(NamedTuple):
-    solution: str  # for --raft, in the folder of the copy
-    called: str  # for --raft, in the student's own folder of the lab
+    solution: str  # for the piece's option, in the folder of the copy
+    called: str  # the same in the student's own folder of the lab
     how: str  # the file, and why it was chosen
     outlines: tuple[str, ...] = ()  # to find similar submissions (labgrade.submissions.similar_submissions)
 
 
 def choose_file(copy: Copy, name: str, own: str) -> Choice:
-    """Choose the only file of a copy, which the student calls `own`. Raises Refused if it has no Make."""
-    source = _folder(copy).source(name)
+    """Choose the only file of a copy, which the student calls `own`. Raises Refused without an entry point."""
+    piece, source = copy.piece, _folder(copy).source(name)
     if source.problem:
         raise Refused(f"{one_line(own)} {source.problem}")
     if not source.mentions:
-        raise Refused(f"{one_line(own)} offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab")
+        advice = f": see {piece.package}/api.py of the lab" if piece.package else ""
+        raise Refused(f"{one_line(own)} offers no {piece.entry_points[0]}{advice}")
     # A student, the staff or a platform may have renamed the file for handing in
-    called = OWN_COPY if own.lower().startswith(OWN_COPY.removesuffix(".py")) else RAFT_FILE
+    fitting = (file for file in piece.usual_files[1:] if own.lower().startswith(file.removesuffix(".py")))
+    called = next(fitting, piece.main_file)
     return Choice(name, called, one_line(own), (_outline(source),))
 
 
 def choose(copy: Copy, rivals: bool = False) -> Choice:
     """Choose the solution among the files of a copy. Raises Refused.
 
-    With `rivals`, some files may be from an earlier attempt. If several offer Make, the last is chosen, with a doubt.
+    With `rivals`, some files may be from an earlier attempt. Of several solutions, the last is chosen, with a doubt.
     """
-    folder = _folder(copy)
+    folder, usual, entry = _folder(copy), copy.piece.usual_files[0], copy.piece.entry_points[0].name
     if not folder.python:
         held = [f"it holds {listed(sorted(copy.files))}"] if copy.files else []
         reasons = [*held, *copy.notes()]
         why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
-        raise Refused(f"{copy.label} holds no Python file{why}: hand in raft.py")
+        raise Refused(f"{copy.label} holds no Python file{why}: hand in {usual}")
     try:
         found = folder.find_solution()
     except TooMuchSource:
         most = f"{copy.limits.sources / MEGABYTE:g} MB"
-        raise Refused(f"{copy.label} holds more than {most} of Python to look for Make in: hand in raft.py") from None
+        raise Refused(
+            f"{copy.label} holds more than {most} of Python to look for {entry} in: hand in {usual}"
+        ) from None
     if rivals and len(found.files) > 1:
         plain = [name for name in found.files if "/" not in name] or found.files  # an archive may hold the whole lab
         newest = next(name for name in reversed(copy.files) if name in plain)
-        copy.doubts.append(f"{listed(found.files)} offer Make: {one_line(newest)} is graded")
+        copy.doubts.append(f"{listed(found.files)} offer {entry}: {one_line(newest)} is graded")
         return _chosen(copy, folder, newest)
     name = found.best
     if not found.files:
-        raise Refused(f"{copy.label} holds no file that offers Make, only {listed(folder.python)}")
+        raise Refused(f"{copy.label} holds no file that offers {entry}, only {listed(folder.python)}")
     if name is None:
-        instead = "" if any(name.endswith("/raft.py") for name in found.files) else ", or call it raft.py"
-        several = f"{len(found.files)} files that offer Make ({listed(found.files)})"
+        instead = "" if any(name.endswith(f"/{usual}") for name in found.files) else f", or call it {usual}"
+        several = f"{len(found.files)} files that offer {entry} ({listed(found.files)})"
         raise Refused(f"{copy.label} holds {several}: hand in one{instead}")
     if problem := folder.source(name).problem:
         raise Refused(f"{one_line(name)} in {copy.label} {problem}")
     if found.rule != "settings" and (others := folder.other_solutions(name) or sorted({*found.files} - {name})):
-        copy.doubts.append(f"{listed(others)} offers Make, too: {one_line(name)} is graded")
+        copy.doubts.append(f"{listed(others)} offers {entry}, too: {one_line(name)} is graded")
     is_only = found.rule == "search" and len(found.files) == 1
-    return _chosen(copy, folder, name, " (the only file that offers Make)" if is_only else "")
+    return _chosen(copy, folder, name, f" (the only file that offers {entry})" if is_only else "")
 
 
 def _folder(copy: Copy) -> Folder:
-    return Folder(copy.root, copy.files, copy.limits.source, copy.limits.sources)
+    return Folder(copy.root, copy.files, copy.limits.source, copy.limits.sources, copy.piece)
 
 
 def _outline(source: Source) -> str:
@@ -89,7 +94,7 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
         for other in folder.python:
             if posixpath.dirname(other) == parent:
                 outlines.append(_outline(folder.source(other)))
-    for module in sorted(folder.source(name).imports & ((LAB - {"kvraft"}) | sys.stdlib_module_names)):
+    for module in sorted(folder.source(name).imports & ((LAB - _YIELDING) | sys.stdlib_module_names)):
         namesake = posixpath.join(parent, f"{module}.py")
         if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
             whose = "the lab" if module in LAB else "Python"
@@ -101,13 +106,15 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
 
 
 def _path_in_lab(copy: Copy, path: str, source: Source) -> str:
-    """The path of a submission's Raft in the student's folder of the lab, given its path in the submission."""
+    """The path of a submission's solution in the student's folder of the lab, given its path in the submission."""
+    piece = copy.piece
+    sign_of_lab = f"{piece.package}/api.py" if piece.package else FILE_NAME
     for lab in PurePosixPath(path).parents:
-        if str(lab / "raft/api.py") in copy.files:  # the student has handed in the lab, or its whole folder `raft`
+        if str(lab / sign_of_lab) in copy.files:  # the student has handed in the lab, or the piece's whole package
             return str(PurePosixPath(path).relative_to(lab))
     parent, file = posixpath.split(path)
-    if file != "raft.py":
+    if file != piece.usual_files[0]:
         return path
     package = posixpath.basename(parent) or copy.root.name
     imports_its_folder = any(module.partition(".")[0] == package for module in source.imports)
-    return f"{package}/{file}" if imports_its_folder else RAFT_FILE
+    return f"{package}/{file}" if imports_its_folder else piece.main_file

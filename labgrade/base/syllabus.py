@@ -1,0 +1,76 @@
+"""The labs from which a course chooses its tests: those of this project, or one of the instructor's own."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from labgrade.base.errors import GradingError
+from labrun.labs import LABS
+from labrun.labs.own import FILE_NAME, LabError, own_lab_in
+from labrun.labs.record import Lab, Part, Piece
+
+
+@dataclass(frozen=True)
+class Syllabus:
+    """Labs in the order in which students solve them. All build on the first one."""
+
+    labs: tuple[Lab, ...] = LABS
+
+    @classmethod
+    def of(cls, folder: str) -> Syllabus:
+        """Return the instructor's own lab in a folder, or for "" the labs of this project. Raises GradingError."""
+        if not folder:
+            return cls()
+        try:
+            lab = own_lab_in(Path(folder))
+        except LabError as e:
+            raise GradingError(str(e)) from None
+        if lab is None:
+            raise GradingError(
+                f"{folder} has no {FILE_NAME} with a table [lab]: name the folder of your lab with --lab, or with the "
+                "policy's key lab"
+            )
+        return cls((lab,))
+
+    @property
+    def first(self) -> Lab:
+        return self.labs[0]
+
+    @property
+    def own_lab(self) -> Lab | None:
+        """The instructor's own lab; None for the labs of this project."""
+        return None if self.first in LABS else self.first
+
+    @property
+    def piece(self) -> Piece:
+        """The piece that every submission contains, and by which the grader finds its solution."""
+        return self.first.subject
+
+    @property
+    def title(self) -> str:
+        """The name for the headings of pages."""
+        return self.first.name if self.own_lab else f"{self.piece.name} lab"
+
+    @property
+    def parts(self) -> dict[str, Part]:
+        """The parts of all labs in their order, by name."""
+        return {part.name: part for lab in self.labs for part in lab.parts}
+
+    @property
+    def later_parts(self) -> list[Part]:
+        """The parts of all labs but the first. A course must name them, and may use their names for its own tests."""
+        return [part for lab in self.labs[1:] for part in lab.parts]
+
+    @property
+    def test_files(self) -> list[Path]:
+        """The files of the labs' tests. A course may have added some to this project's, also in subfolders."""
+        folder = self.first.tests
+        if self.own_lab:
+            return [folder / part.file for part in self.first.parts]
+        return sorted(file for file in folder.rglob("test_*.py") if "harness" not in file.relative_to(folder).parts)
+
+    def parts_until(self, last: str) -> list[str]:
+        """Return the names of a part and of the parts before it."""
+        names = list(self.parts)
+        return names[: names.index(last) + 1]
