@@ -50,6 +50,7 @@ from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
+from labrun.cores import usable_cores
 from labrun.parts import ALL_PARTS, PARTS
 
 DEFAULTS = Grading()
@@ -187,7 +188,7 @@ def _add_common(add: Callable[..., Any]) -> None:
 
 
 def _add_processes(add: Callable[..., Any]) -> None:
-    add("-n", dest="processes", type=_at_least_one, default=os.cpu_count() or 1, metavar="N", help="processes at once")
+    add("-n", dest="processes", type=_at_least_one, default=usable_cores(), metavar="N", help="processes at once")
 
 
 def _add_class_list(add: Callable[..., Any]) -> None:
@@ -317,7 +318,7 @@ def _return(options: argparse.Namespace) -> None:
 
 def _handout(options: argparse.Namespace) -> None:
     grading = policy.read(options.policy, tests=options.tests)
-    names = collect(grading) if options.policy else []
+    names = collect(grading) if options.policy else {}
     described = grading if options.policy else None
     if options.policy and options.policy.parent == READY_POLICIES:
         part = options.part or grading.parts

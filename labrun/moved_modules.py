@@ -210,7 +210,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labgrade.submission_copy": "labgrade.submissions.submission_copy",
     "labgrade.trial_counts": "labgrade.store.trial_results",
     "labgrade.which_half": "labgrade.commands.which_half",
-    "labgrade.worker_plugin": "labgrade.worker.plugin",
+    "labgrade.worker_plugin": "labrun.worker.plugin",
     "labgrade.workflow": "labgrade.handout.workflow",
 }
 """The new path for each old one, or the modules into which it was split."""

@@ -19,7 +19,6 @@ import msgspec
 import pytest
 
 from labrun import released_names
-from labrun.parts import PART_PATTERN
 from labrun.trial_id import Key
 
 SCHEMA = 2
@@ -161,23 +160,6 @@ def to_line(record: Record) -> bytes:
 def from_line(line: bytes) -> Record:
     """Decode a line that `to_line` has written. Raises ValueError."""
     return _decoder.decode(line)
-
-
-_NODE_ID = re.compile(rf"[^:]*::(\w+::)*(?P<test>Test\w*?(?P<part>{PART_PATTERN})?)(\[trial(?P<trial>\d+)\])?")
-
-
-class NodeId(NamedTuple):
-    """The parts of a lab test's node id, such as `tests/test_2a.py::TestReElection2A[trial7]`."""
-
-    test: str
-    part: str  # "" for a test whose name does not end in one
-    trial: int
-
-    @classmethod
-    def parse(cls, nodeid: str) -> NodeId | None:
-        """Return None if the node id is not that of a lab test."""
-        found = _NODE_ID.fullmatch(nodeid)
-        return cls(found["test"], found["part"] or "", int(found["trial"] or 0)) if found else None
 
 
 def cause_of(e: BaseException) -> Cause:

@@ -7,9 +7,10 @@ the old paths of whole modules.
 from __future__ import annotations
 
 import pkgutil
+import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 MOVED = {
     "labgrade.HOME": "labrun:HOME",
@@ -20,6 +21,7 @@ MOVED = {
     "labrun.command_line.settings.ALL_PARTS": "labrun.parts:ALL_PARTS",
     "labrun.command_line.settings.PARTS": "labrun.parts:PARTS",
     "labrun.command_line.settings.SERVICE_PARTS": "labrun.parts:SERVICE_PARTS",
+    "labrun.record.NodeId": "labrun.released_names:NodeId",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
     "labrun.command_line.settings.repeat_command": "labrun.command_line.repeat_command:repeat_command",
@@ -36,6 +38,20 @@ def lookup(module: str) -> Callable[[str], Any]:
         return pkgutil.resolve_name(MOVED[f"{module}.{name}"])
 
     return find_moved
+
+
+class NodeId(NamedTuple):
+    """The parts of a plain lab test's node id, such as `tests/test_2a.py::TestReElection2A[trial7]`."""
+
+    test: str
+    part: str  # "" for a test whose name does not end in one
+    trial: int
+
+    @classmethod
+    def parse(cls, nodeid: str) -> NodeId | None:
+        """Return None for the node id of any other test."""
+        found = re.fullmatch(r"[^:]*::(\w+::)*(?P<test>Test\w*?(?P<part>2[A-D]|3[AB])?)(\[trial(?P<k>\d+)\])?", nodeid)
+        return cls(found["test"], found["part"] or "", int(found["k"] or 0)) if found else None
 
 
 def write_picture(folder: Path, journal: Any, record: Any, about: dict[str, Any], *, whole: bool) -> Any:

@@ -10,7 +10,7 @@ Results of earlier releases can have isolated trials, which count separately: th
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from labrun.record import Record
@@ -87,3 +87,4 @@ class Policy:
     points: dict[str, float]  # of each graded test
     hunt_cost: float = 0.0  # 0 without a hunt
     counts_extended_rules: bool = False
+    parts: dict[str, str] = field(default_factory=dict)  # of each graded test; earlier releases did not store them

@@ -21,10 +21,9 @@ FAILURES: tuple[Verdict, ...] = ("rule", "extended rule", "race", "failure")
 def verdict_of(record: Record, extended_rules: frozenset[str] = frozenset()) -> Verdict:
     """Return the verdict of a trial. `extended_rules` names the rules and warnings that a policy may forgive."""
     if record.passed:
-        kinds = {warning.partition(":")[0] for warning in record.warnings}
-        if not kinds:
+        if not record.warnings:
             return "passed"
-        return "extended warning" if kinds <= extended_rules else "warning"
+        return "extended warning" if extended_rules.issuperset(record.warning_kinds or [""]) else "warning"
     if record.cause == "paper":
         return "extended rule" if extended_rules.issuperset(record.broken_rules or [""]) else "rule"
     return "race" if record.cause == "race" else "failure"

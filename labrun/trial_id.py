@@ -55,6 +55,11 @@ class TrialId:
         return self.function + self.case, self.in_file, f"{PurePosixPath(self.file).name}::{self.in_file}", self.address
 
 
+def function_in(name: str) -> str:
+    """Return the function in the stored name of a test."""
+    return name.partition("[")[0].rpartition("::")[2]
+
+
 def hunt_of(part: str) -> str:
     """Return the name under which a part's hunt runs as a test."""
     return f"TestHunt{part}"

@@ -29,7 +29,7 @@ from __future__ import annotations
 import difflib
 import io
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
@@ -45,7 +45,7 @@ from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
-from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES, part_of
+from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 
 Mode = Literal["real", "sim", "race"]
@@ -189,14 +189,15 @@ def _table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
-def parts_of(tests: Sequence[str]) -> list[str]:
-    """Return the parts to which these tests belong, in the lab's order."""
-    return [part for part in ALL_PARTS if part in map(part_of, tests)]
+def in_order(parts: Iterable[str]) -> list[str]:
+    """Return each of the parts once, in the lab's order."""
+    named = dict.fromkeys(filter(None, parts))
+    return [*(part for part in ALL_PARTS if part in named), *(part for part in named if part not in ALL_PARTS)]
 
 
-def parts_in_words(tests: Sequence[str]) -> str:
-    """Name the parts to which these tests belong: "part 2A", "parts 2A and 2C" or "parts 2A to 2C"."""
-    parts = parts_of(tests)
+def parts_in_words(parts: Iterable[str]) -> str:
+    """Name some parts: "part 2A", "parts 2A and 2C" or "parts 2A to 2C"."""
+    parts = in_order(parts)
     if len(parts) < 2:
         return f"part {parts[0]}" if parts else "the course"
     if len(parts) > 2 and " ".join(parts) in " ".join(ALL_PARTS):
@@ -204,11 +205,11 @@ def parts_in_words(tests: Sequence[str]) -> str:
     return f"parts {', '.join(parts[:-1])} and {parts[-1]}"
 
 
-def in_words(g: Grading, tests: Sequence[str]) -> str:
-    """Describe the policy to students, in Markdown. `tests` are the names of the tests that are graded."""
+def in_words(g: Grading, tests: Mapping[str, str]) -> str:
+    """Describe the policy to students, in Markdown. `tests` has the part of each graded test by its name."""
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
-    said = [f"Each test of {parts_in_words(tests)} has {counted(g.all_trials, 'trial')} {how}"]
+    said = [f"Each test of {parts_in_words(tests.values())} has {counted(g.all_trials, 'trial')} {how}"]
     if g.rule == "all":
         said.append("A test has its points if all of its trials pass, and no points if one fails")
     else:
@@ -231,5 +232,6 @@ def in_words(g: Grading, tests: Sequence[str]) -> str:
         said.append(f"A late submission loses {100 * g.late_penalty:g}% of its points")
     seconds = "real time" if g.mode == "real" else "processor time"
     said.append(f"A trial may take {g.limit:g} s of {seconds}, and a server {g.memory} MB of memory")
-    rows = ["| test | points |", "| --- | --- |", *(f"| {test} | {g.worth(test):g} |" for test in tests)]
+    cells = {test: test.replace("|", "\\|") for test in tests}
+    rows = ["| test | points |", "| --- | --- |", *(f"| {cells[test]} | {g.worth(test):g} |" for test in tests)]
     return "\n".join([". ".join(said) + ".", "", *rows])

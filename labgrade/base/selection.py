@@ -10,13 +10,18 @@ from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
+import pytest
+
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import additional_libraries, lab_tests
 from labgrade.base.policy import Grading
+from labgrade.base.scratch import scratch_folder
 from labrun import HOME, TESTS
 from labrun.lab_files import RAFT_SKELETON
 from labrun.parts import SERVICE_PARTS, SERVICE_TEST_FILES
-from labrun.record import NodeId
+from labrun.worker.exchange import Listing, worker_arguments
+
+MAX_OUTPUT = 1000  # characters of pytest's, in an error
 
 
 def pytest_arguments(g: Grading) -> list[str]:
@@ -40,40 +45,50 @@ def files_of_lab(g: Grading) -> list[Path]:
     return [file for file in lab_tests() if file.name not in SERVICE_TEST_FILES or (is_named and not is_replaced)]
 
 
-def collect(g: Grading) -> list[str]:
-    """Return the names of the tests that a grading runs, in pytest's order.
+def collect(g: Grading) -> dict[str, str]:
+    """Return the part of each test that a grading runs, by the test's name and in pytest's order.
 
-    Raises GradingError if there are none, if a test of the course's own would not be graded, or if the policy has
-    points for a test that exists in no part.
+    Raises GradingError if there are none, if a selected test cannot be graded, if a file of the course's own has no
+    selected test, or if the policy has points for a test that does not exist.
     """
-    command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
-    command += [f"--raft={RAFT_SKELETON}"]
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
-    environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
-    done = subprocess.run(command, capture_output=True, text=True, env=environment)
-    tests = [found.test for line in done.stdout.splitlines() if (found := NodeId.parse(line))]
-    misnamed = re.search(r"^[^:\n]*::(test_\w+)", done.stdout, re.MULTILINE)
-    if misnamed:
-        raise GradingError(f"the test {misnamed[1]} would not be graded: give it a name such as TestMine2A")
-    if done.returncode != 0 or not tests:
-        raise GradingError(f"-m {g.parts!r} selects no tests: {(done.stderr or done.stdout)[-1000:].strip()}")
-    twice = [test for test, times in Counter(tests).items() if times > 1]
+    listing = _list_tests(g)
+    if listing.obstacles:
+        test, obstacle = next(iter(listing.obstacles.items()))
+        raise GradingError(f"the test {test} cannot be graded, because it {obstacle}")
+    tests = {trial.test: trial.part for trial in listing.tests}
+    twice = [test for test, times in Counter(trial.test for trial in listing.tests).items() if times > 1]
     if twice:
-        raise GradingError(f"there are two tests called {twice[0]}: give yours another name")
-    own_files = list(map(Path, g.tests))
-    for file in own_files:
-        if _defined_in([file]).isdisjoint(tests):
+        raise GradingError(f"there are two tests called {twice[0]}: give their parameters different ids")
+    files = {(TESTS / trial.file).resolve() for trial in listing.tests}
+    for file in map(Path, g.tests):
+        if file.resolve() not in files:
             raise GradingError(
                 f"{file} has no test of part {g.parts}: it needs functions Test...2A(make_config) and the line "
                 'pytestmark = getattr(pytest.mark, "2A"). For another part, set `parts`, such as "2A or 2B"'
             )
-    unknown = g.points.keys() - set(tests) - _defined_in([*lab_tests(), *own_files])
+    unknown = g.points.keys() - {*tests, *listing.deselected} - _defined_in(set(lab_tests()) - set(files_of_lab(g)))
     if unknown:
         raise GradingError(f"points: there is no test {min(unknown)} among {', '.join(tests)}")
     return tests
 
 
+def _list_tests(g: Grading) -> Listing:
+    """Let a worker collect the tests. Raises GradingError if it fails, or finds none."""
+    command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
+    command += [f"--raft={RAFT_SKELETON}"]
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
+    environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
+    with scratch_folder() as folder:
+        done = subprocess.run([*command, *worker_arguments(folder)], capture_output=True, text=True, env=environment)
+        if done.returncode == pytest.ExitCode.OK:
+            return Listing.read(folder)
+    output = (done.stderr or done.stdout)[-MAX_OUTPUT:].strip()
+    if done.returncode == pytest.ExitCode.INTERRUPTED:
+        raise GradingError(f"a file of tests cannot be collected:\n{output}")
+    raise GradingError(f"-m {g.parts!r} selects no tests: {output}")
+
+
 def _defined_in(files: Iterable[Path]) -> set[str]:
-    """Return the names of the lab tests that these files define."""
+    """Return the names of the test functions that these files define."""
     sources = (file.read_text(errors="replace") for file in files)
-    return {name for source in sources for name in re.findall(r"^\s*def (Test\w+)\(", source, re.MULTILINE)}
+    return {name for source in sources for name in re.findall(r"^\s*def (\w+)\(", source, re.MULTILINE)}

@@ -14,7 +14,8 @@ from labgrade.running.launch import Processes
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
-from labgrade.worker.run_folder import Key, Run
+from labgrade.worker.run_folder import Run
+from labrun.trial_id import Key
 
 
 def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
@@ -37,7 +38,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
     folder = out / name / "repeated"
     shutil.rmtree(folder, ignore_errors=True)
     processes = Processes(grading, out)
-    block = Block(Graded(submission, out / name), "trials", [Key(test, 0)])
+    block = Block(Graded(submission, out / name), "trials", [Key(test, 0)], tests)
     with disk_errors(out), scratch_folder() as copy:
         take(submission, copy)
         sys.stdout.flush()

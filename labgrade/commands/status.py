@@ -38,7 +38,7 @@ def status(out: Path) -> list[str]:
             rows.append([graded.name, f"{done}/{total}", str(done - passed), remark])
         finished += done == total
     return [
-        f"{out}: {parts_in_words(tests)}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
+        f"{out}: {parts_in_words(tests.values())}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
         f"{grading.mode}; {'running' if running else 'not running'}",
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *(["", *table(rows)] if len(rows) > 1 else []),

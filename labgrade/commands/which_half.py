@@ -9,7 +9,7 @@ import functools
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -20,23 +20,25 @@ from labgrade.store.grades_folder import disk_errors, read_grading, read_results
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
-from labgrade.worker.run_folder import Key, Run
+from labgrade.worker.run_folder import Run
 from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE_FILES
 from labrun.labs import DEFAULT_LAB, lab_of_name
 from labrun.labs.record import Piece
+from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces
 
 
 def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     """Yield a line for each test of lab 3 that a submission has failed, or only for `test`. Raises GradingError."""
-    grading, _ = read_grading(out)
+    grading, tests = read_grading(out)
     submission = read_submissions(out).get(name)
     if submission is None:
         raise GradingError(f"there is no submission {name} in {out}")
+    labs = {name: lab_of_name(name, map(Path, grading.tests), part) for name, part in tests.items()}
     first_failures: dict[str, Key] = {}
     for key, record in sorted(read_results(out, submission, read_settings(out)).records()["trials"].items()):
         has_failed = not record.passed and record.cause != "not_run"
-        if has_failed and test in ("", key.test) and lab_of_name(key.test, map(Path, grading.tests)) is not DEFAULT_LAB:
+        if has_failed and test in ("", key.test) and labs.get(key.test, DEFAULT_LAB) is not DEFAULT_LAB:
             first_failures.setdefault(key.test, key)
     if not first_failures:
         yield f"--which-half: {name} has failed no trial of {test or 'lab 3'} with a service"
@@ -45,26 +47,27 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     for key in first_failures.values():
         try:
             with disk_errors(out):
-                verdict = compare_pieces(
-                    lab_of_name(key.test, map(Path, grading.tests)),
-                    functools.partial(_first_failure_of, processes, submission, key),
-                )
+                first_failure_of = functools.partial(_first_failure_of, processes, submission, tests, key)
+                verdict = compare_pieces(labs[key.test], first_failure_of)
         except Refused as e:
             raise GradingError(str(e)) from None
         yield f"{key.test}: {verdict}"
 
 
-def _first_failure_of(processes: Processes, submission: Submission, first: Key, half: Piece) -> int | None:
+def _first_failure_of(
+    processes: Processes, submission: Submission, tests: Mapping[str, str], first: Key, half: Piece
+) -> int | None:
     """Run trials from `first` on with one half of the submission. Return the first seed that fails, or None."""
     keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
     with scratch_folder() as copy, scratch_folder() as results:
         take(submission, copy)
         mixed = _replace_other_half(submission, copy, half)
         run = Run(results / "run")
-        with processes.start(Block(Graded(mixed, results), "trials", keys), copy, run, ["-x"], subprocess.DEVNULL) as p:
+        block = Block(Graded(mixed, results), "trials", keys, tests)
+        with processes.start(block, copy, run, ["-x"], subprocess.DEVNULL) as p:
             while p.wait(1) is None:
                 pass
-        passed = {Key(record.test, record.trial) for record in run.new_records() if record.passed}
+        passed = {record.key for record in run.new_records() if record.passed}
     return next((processes.grading.seed + key.trial for key in keys if key not in passed), None)
 
 

@@ -4,29 +4,29 @@ from __future__ import annotations
 
 import json
 import shutil
+from collections.abc import Mapping
 from dataclasses import asdict, replace
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import Grading, parts_of
+from labgrade.base.policy import Grading, in_order
 from labgrade.base.selection import files_of_lab
 from labgrade.handout.contents import Handout
 from labrun import TESTS
-from labrun.labs import DEFAULT_LAB, lab_of_name
-from labrun.parts import is_service_test
+from labrun.labs import lab_of_name
 
 WORKFLOW = Path(__file__).parent / "workflow"
 
 
-def make_classroom(folder: Path, grading: Grading, names: list[str]) -> list[str]:
+def make_classroom(folder: Path, grading: Grading, names: Mapping[str, str]) -> list[str]:
     """Write a template repository for GitHub. Return lines that describe it. Raises GradingError.
 
     It is a handout with a GitHub Actions workflow that scores each push by the policy `grading`; `names` are its tests.
     The workflow runs without a sandbox, and the student can change it: use it for feedback, and not for grades.
     """
     own = list(map(Path, grading.tests))
-    of_lab = [name for name in names if not is_service_test(name) or lab_of_name(name, own) is not DEFAULT_LAB]
-    lines = Handout(max(parts_of(of_lab), default="2D"), own, False, grading, names).make(folder)
+    of_lab = [part for name, part in names.items() if lab_of_name(name, own, part).part(part)]
+    lines = Handout(max(in_order(of_lab), default="2D"), own, False, grading, names).make(folder)
     try:
         github = folder / ".github"
         (github / "workflows").mkdir(parents=True)

@@ -17,8 +17,8 @@ import importlib.metadata
 import json
 import re
 import shutil
-from collections.abc import Collection, Sequence
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from string import Template
 from typing import Any
@@ -27,12 +27,13 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
-from labgrade.base.policy import Grading, in_words, parts_in_words, parts_of
+from labgrade.base.policy import Grading, in_order, in_words, parts_in_words
 from labgrade.base.scratch import replace_file, scratch_folder
 from labgrade.handout.handout_pages import for_handout
 from labrpc.harness.wording import listed
 from labrun import HOME, PACKAGES, TESTS
 from labrun.lab_files import MANIFEST, RAFT_FILE, SOLUTIONS
+from labrun.labs import with_parts
 from labrun.parts import ALL_PARTS, PARTS, file_of_part, is_service_test
 from labrun.scoring import Policy
 from labrun.version import digests_of_tests, lab_version
@@ -69,10 +70,16 @@ class Rules:
     policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
 
     @classmethod
-    def of(cls, g: Grading, tests: Sequence[str]) -> Rules:
+    def of(cls, g: Grading, tests: Mapping[str, str]) -> Rules:
         points = {test: g.worth(test) for test in tests}
-        policy = Policy(g.mode, g.paper, g.scoring, points, g.hunt_cost if g.hunt else 0, g.extended_rules == "count")
-        return cls(in_words(g, tests), tests, policy)
+        hunt_cost = g.hunt_cost if g.hunt else 0
+        policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.extended_rules == "count", dict(tests))
+        return cls(in_words(g, tests), list(tests), policy)
+
+    @property
+    def parts(self) -> list[str]:
+        """The parts that are graded."""
+        return in_order(with_parts(self.tests, self.policy.parts if self.policy else {}).values())
 
 
 @dataclass(frozen=True)
@@ -83,7 +90,7 @@ class Handout:
     tests: Sequence[Path] = ()  # additional lab tests, written by the course
     harness: bool = True  # include the tests of the harness
     grading: Grading | None = None  # described in the README
-    names: Sequence[str] = ()  # the tests that `grading` selects
+    names: Mapping[str, str] = field(default_factory=dict)  # the tests that `grading` selects, with their parts
 
     def make(self, destination: Path) -> list[str]:
         """Write a new folder and return lines that describe it. Raises GradingError."""
@@ -151,7 +158,7 @@ class Handout:
         rules = Rules.of(self.grading, self.names) if self.grading else earlier or Rules()
         more = f"\n{GRADED}\n\n{rules.text}\n" * bool(rules.text) + HARNESS * self.harness
         service = {"hand_in_service": HAND_IN_SERVICE * lab_3, "service_page": SERVICE_PAGE * lab_3}
-        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules.tests, to / "tests"), more=more, **service)
+        _fill_in("README.md", to, parts=rows, graded=_say_graded_parts(rules.parts, to / "tests"), more=more, **service)
         files = {str(path.relative_to(to)): _digest(path) for path in sorted(to.rglob("*")) if path.is_file()}
         for solution in SOLUTIONS:
             del files[solution]
@@ -248,12 +255,12 @@ def _digest(file: Path) -> str:
     return hashlib.sha256(content.replace(b"\r\n", b"\n") if is_text else content).hexdigest()
 
 
-def _say_graded_parts(tests: Sequence[str], folder: Path) -> str:
+def _say_graded_parts(parts: Sequence[str], folder: Path) -> str:
     """Say which parts are graded, given the graded tests and the handout's folder of tests."""
-    if not tests:
+    if not parts:
         return "Your course tells you which parts are graded."
-    said = f"The tests of {parts_in_words(tests)} are graded: see [How you are graded](#how-you-are-graded)."
-    if later := [part for part in parts_of(tests) if not (folder / file_of_part(part)).exists()]:
+    said = f"The tests of {parts_in_words(parts)} are graded: see [How you are graded](#how-you-are-graded)."
+    if later := [part for part in parts if not (folder / file_of_part(part)).exists()]:
         said += f" The lab's tests of {parts_in_words(later)} are not in this handout."
     return said
 

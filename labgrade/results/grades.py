@@ -26,11 +26,12 @@ from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
-from labgrade.worker.run_folder import Key, Stage
+from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted, listed, shown, shown_path
-from labrun.parts import part_of
+from labrun.labs import part_in_name
 from labrun.record import Cause, Record, without_numbers
 from labrun.scoring import cost_of_hunt
+from labrun.trial_id import Key
 from labrun.trials_table import grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
@@ -67,6 +68,7 @@ class TestGrade:
     loads: int = 0  # trials that were run again, because the machine was too busy
     broken: int = 0  # trials in which a rule of the paper was broken
     unchecked: list[str] = field(default_factory=list)  # rules that could not be judged, and why
+    part: str = ""  # earlier releases did not store it
 
     __test__ = False  # pytest would collect this class, because its name begins with Test
 
@@ -202,8 +204,8 @@ def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Seque
     """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
     hunted = []
     for key, r in known["hunt"].items() if g.hunt else ():
-        part = part_of(key.test)
-        earned = sum(t.score for t in tests if part_of(t.test) == part)
+        part = part_in_name(key.test)
+        earned = sum(t.score for t in tests if t.part == part)
         cost = cost_of_hunt(earned, g.hunt_cost) if r.story else 0.0
         if not r.passed:
             hunted.append(HuntResult(part, r.cause, r.message, r.story, r.repeat, cost))
@@ -265,15 +267,15 @@ def paper_summary(g: Grade) -> str:
 def _grade_test(
     graded_class: GradedClass, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str
 ) -> TestGrade:
-    g, points = graded_class.grading, graded_class.grading.worth(test)
+    g, points, part = graded_class.grading, graded_class.grading.worth(test), graded_class.tests[test]
     if graded.trouble:
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
-        return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm)
+        return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm, part=part)
     counts = graded.count_trials(test, g)
     records = [*_of_test(known["trials"], test, graded.trials_wanted(test, g)), *_of_test(known["isolated"], test)]
     failures = list(_failures(records))
     if counts.missing:
-        load = graded.loads[test] and not graded_class.out_of_time
+        load = graded.loads(test) and not graded_class.out_of_time
         why = STILL_TOO_BUSY if load else _why_not_run(graded_class)
         missing = f"{counted(counts.missing, 'trial')} without a record: {why}"
         failures.append(Failure(missing, [], "", cause="load" if load else "not_run"))
@@ -289,9 +291,10 @@ def _grade_test(
         warnings=_count_warnings(
             [(*r.warnings, *(f"(costs no points) {x}" for x in r.remarks)) for r in records if r.passed]
         ),
-        loads=graded.loads[test],
+        loads=graded.loads(test),
         broken=sum(bool(r.broken) for r in records),
         unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),
+        part=part,
     )
 
 
@@ -316,10 +319,16 @@ def _count_warnings(warnings: list[tuple[str, ...]]) -> dict[str, int]:
 
 
 _TEST_PATH = re.compile(r"""^pytest ('[^']*'|"[^"]*"|[^-'"\s]\S*) """)
-"""Matches `pytest PATH` in a command that repeats a trial of a test written by the course.
+_FOLDER_OF_TEST = re.compile(r"""^(pytest ['"]?)(?!-)[^:]*?(?=[^/'"]+\.py::)""")
 
-Students need no PATH: their copy of the lab has this test in its folder `tests`, where pytest finds it.
-"""
+
+def _for_students(repeat: str) -> str:
+    """Remove the grader's folders from a command that repeats a trial.
+
+    The students' copy of the lab has the course's tests in its folder `tests`. -k finds them there without a path.
+    """
+    with_address, found = _FOLDER_OF_TEST.subn(r"\1tests/", repeat)
+    return with_address if found else _TEST_PATH.sub("pytest ", repeat)
 
 
 def _failures(records: Sequence[Record]) -> Iterable[Failure]:
@@ -329,7 +338,7 @@ def _failures(records: Sequence[Record]) -> Iterable[Failure]:
         yield Failure(
             first.message,
             seeds=sorted(r.seed for r in kind),
-            repeat=_TEST_PATH.sub("pytest ", first.repeat),
+            repeat=_for_students(first.repeat),
             cause=first.cause,
             causes=next((list(r.causes) for r in kind if r.causes), []),
             log=first.log or "",

@@ -60,7 +60,7 @@ def how_to_get_facts(failure: Failure | HuntResult) -> str:
     return f"To see which lines changed your servers' fields, {' and '.join(steps) or 'run this command'}."
 
 
-def closing_table(grades: Sequence[Grade], grading: Grading, tests: Sequence[str]) -> list[str]:
+def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str]) -> list[str]:
     """A row for each submission, with its first failure."""
     paper, named = grading.paper != "off", any(g.names for g in grades)
     titles = [test.removeprefix("Test") for test in tests]

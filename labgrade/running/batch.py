@@ -25,7 +25,7 @@ import contextlib
 import itertools
 import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
 from labgrade.base.policy import Grading
@@ -87,9 +87,9 @@ class Batch:
                 missing = self.graded_class.missing_trials(graded, stage)
                 trials = [key for key in missing if first <= key.trial < first + size]
                 if not virtual and len(self.graded) == 1:
-                    yield from (Block(graded, stage, [key]) for key in trials)
+                    yield from (Block(graded, stage, [key], tests) for key in trials)
                 elif trials:
-                    yield Block(graded, stage, trials)
+                    yield Block(graded, stage, trials, tests)
 
     def run(
         self, engine: Engine, progress: Callable[[], None], stages: Sequence[Stage] = STAGES, until: float = math.inf
@@ -138,11 +138,11 @@ def open_batch(
     submissions: Sequence[Submission],
     grading: Grading,
     roster: Roster | None = None,
-    tests: Sequence[str] = (),
+    tests: Mapping[str, str] | None = None,
 ) -> Iterator[Batch]:
     """Begin to grade some submissions, or go on where an earlier start has stopped. Raises GradingError.
 
-    `tests` are the names of the grading's tests, if they are known.
+    `tests` is the result of `collect`, if it is known.
     """
     with open_class(folder, grading, tests or collect(grading), roster, submissions) as graded_class:
         yield Batch(graded_class, [s.name for s in submissions])

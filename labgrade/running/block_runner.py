@@ -9,6 +9,7 @@ this:
   so a busy machine fails no trial.
 - If a judge ended by itself, the submission is not graded: a judge runs no line of the submission, so this is an error
   of the lab or of a course's own test.
+- If its test skips itself, the submission is not graded either.
 - If its test is given up (labgrade.running.give_up), the trial fails without running.
 - If the grading was stopped, the trial runs when the grading is started again.
 """
@@ -26,9 +27,9 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.running.give_up import tests_to_give_up
 from labgrade.running.launch import Processes
 from labgrade.sandbox.process import MEGABYTE, Process
-from labgrade.store.trial_results import Block, Graded
+from labgrade.store.trial_results import Block, Graded, Unjudged
 from labgrade.submissions.submission import take
-from labgrade.worker.run_folder import Key, Run, Stage
+from labgrade.worker.run_folder import Run, Stage
 from labrpc.harness.wording import shown
 from labrun.record import Cause
 
@@ -90,6 +91,9 @@ class Runner:
             return
         if shutil.disk_usage(folder).free < MIN_FREE:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(folder))
+        can_be_forged = not (self.grading.isolated(block.stage) or self.grading.trusted)
+        if not can_be_forged and (skip := run.first_skip()):
+            raise Unjudged(f"the test {skip.key.test} {skip.reason}")
         current = run.current()
         if current is None:  # the submission has not run yet
             raise RuntimeError(f"the process {reason} before the first trial: {process.last_line}")
@@ -152,7 +156,7 @@ class Runner:
             for record in run.new_records():
                 new += block.graded.add(block.stage, record)
                 if record.cause == "load":
-                    block.busy.add(Key(record.test, record.trial))
+                    block.busy.add(record.key)
         return new
 
     def _give_up(self, block: Block) -> None:

@@ -42,8 +42,9 @@ from labgrade.sandbox.process import SandboxError
 from labgrade.store.trial_results import Block, CostlyFailures, Graded
 from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.submission import Submission, take
-from labgrade.worker.run_folder import Key, Run, Stage
+from labgrade.worker.run_folder import Run, Stage
 from labrun import HOME
+from labrun.trial_id import Key
 from labrun.version import lab_version
 
 POLL = 0.5  # s between two checks whether the scheduler is lost
@@ -64,6 +65,7 @@ class Job:
     files: dict[bytes, bytes]  # the submission in copy/ and the course's tests in tests/; a path may be no valid UTF-8
     stage: Stage
     todo: list[Key]
+    parts: dict[str, str]  # of the tests
     costly: dict[str, CostlyFailures]  # by test
 
 
@@ -139,7 +141,7 @@ class Cluster:
             for path in filter(Path.is_file, scratch.rglob("*")):
                 files[os.fsencode(f"copy/{path.relative_to(scratch)}")] = path.read_bytes()
         fields = {"name": s.name, "solution": s.solution, "called": s.called, "digest": s.digest}
-        job = Job(version(), grading, fields, files, block.stage, block.left, block.graded.costly)
+        job = Job(version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly)
         return msgspec.msgpack.encode(job)
 
     def _store(self, block: Block, future: Future[Any]) -> None:
@@ -209,7 +211,7 @@ def _run(job: Job, done: Done) -> Done:
         make_folder(results)
         graded = Graded(Submission(path, **job.submission), results, costly=job.costly)
         grading = replace(job.grading, tests=[f"{scratch}/tests/{Path(test).name}" for test in job.grading.tests])
-        Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo))
+        Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
         runs = [Run(run).packed() for run in sorted(graded.runs.glob("*"))]
         trouble = results / "trouble.log"
         log = trouble.read_text(errors="replace") if trouble.exists() else ""

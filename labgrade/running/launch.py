@@ -23,12 +23,14 @@ from labgrade.sandbox.process import MEGABYTE, OVERHEAD, Limits, Process, Sandbo
 from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
 from labgrade.submissions.safe_copy import Refused
-from labgrade.worker.run_folder import Key, Plan, Run, Stage, Task
+from labgrade.worker.run_folder import Plan, Run, Stage
 from labrun import HOME, PACKAGES
 from labrun.lab_files import SOLUTIONS
 from labrun.labs import DEFAULT_LAB, lab_of_name
 from labrun.record import Mode
+from labrun.trial_id import Key
 from labrun.version import lab_version
+from labrun.worker.exchange import Task, worker_arguments
 
 __all__ = ["Processes", "collect"]
 
@@ -85,7 +87,8 @@ class Processes:
         folder, _, inside = solution.partition("/")
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
-        lab_3 = any(lab_of_name(test, map(Path, g.tests)) is not DEFAULT_LAB for test in {key.test for key in todo})
+        labs = (lab_of_name(test, map(Path, g.tests), block.parts.get(test, "")) for test in {k.test for k in todo})
+        lab_3 = any(lab is not DEFAULT_LAB for lab in labs)
         judge = g.isolated(stage)
         virtual = g.virtual(stage)
         seconds = int(g.limit_of(stage) * len(todo)) + 60
@@ -103,7 +106,8 @@ class Processes:
         trials = max(key.trial for key in todo) + 1
         arguments = [
             *pytest_arguments(g),
-            *("-p", "labgrade.worker.plugin", f"--grading={run.box}", f"--report={run.box / 'report'}"),
+            *worker_arguments(run.box),
+            f"--report={run.box / 'report'}",
             *([f"--{g.mode}"] if g.mode != "real" else []),
             *(["--isolate", "-p", "labgrade.sandbox.servers"] if judge else []),
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),

@@ -1,6 +1,6 @@
 """A pytest plugin that lets a judge start its server processes in the grader's sandbox.
 
-The grader describes the sandbox in the judge's task (labgrade.worker.run_folder). The judge itself has the grader's
+The grader describes the sandbox in the judge's task (labrun.worker.exchange). The judge itself has the grader's
 rights, because it executes no line of the submission.
 """
 
@@ -14,7 +14,7 @@ import pytest
 
 from labgrade.sandbox.kinds import Sandbox
 from labgrade.sandbox.process import Job, Limits, SandboxError
-from labgrade.worker.run_folder import Run
+from labrun.worker.exchange import OPTION, Task
 
 
 def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
@@ -24,7 +24,7 @@ def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
 
 @pytest.hookimpl(trylast=True)
 def pytest_configure(config: pytest.Config) -> None:
-    if servers := Run.task(config.getoption("--grading")).servers:
+    if servers := Task.read(config.getoption(OPTION)).servers:
         start_servers_in_sandbox(config.invocation_params.dir, servers)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
@@ -22,8 +22,10 @@ from labgrade.store.trial_results import STAGES, Graded
 from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Key, Stage
-from labrun.parts import PARTS, part_of
+from labgrade.worker.run_folder import Stage
+from labrun.parts import PARTS
+from labrun.scoring import Counted
+from labrun.trial_id import Key, hunt_of
 
 
 class Counts(NamedTuple):
@@ -40,7 +42,7 @@ class GradedClass:
 
     out: Path
     grading: Grading
-    tests: list[str]  # in pytest's order
+    tests: Mapping[str, str]  # the part of each test by its name, in pytest's order
     submissions: dict[str, Graded]  # by name, and sorted by it; without the removed ones
     roster: Roster | None = None
     news: list[str] = field(default_factory=list)  # changes that a person should know about
@@ -67,8 +69,8 @@ class GradedClass:
             return []
         g = self.grading
         if stage == "hunt":  # once in each part where it could cost points
-            parts = {part_of(test) for test in self.tests if g.hunt and graded.count_trials(test, g).share > 0}
-            wanted = {f"TestHunt{part}": 1 for part in PARTS if part in parts}
+            parts = {part for test, part in self.tests.items() if g.hunt and graded.count_trials(test, g).share > 0}
+            wanted = {hunt_of(part): 1 for part in PARTS if part in parts}
         else:
             wanted = {test: graded.trials_wanted(test, g) for test in self.tests}
         keys = (Key(test, k) for k in range(max(wanted.values(), default=0)) for test in wanted if k < wanted[test])
@@ -76,16 +78,16 @@ class GradedClass:
 
     def counts(self, chosen: Sequence[Graded]) -> Counts:
         """The progress of some submissions."""
-        outcomes = [outcome for one in chosen for tally in one.tally.values() for outcome in list(tally.values())]
+        done = Counted.sum(tally.count_all() for one in chosen for tally in one.tally.values())
         missing = sum(len(self.missing_trials(one, stage)) for one in chosen for stage in STAGES)
-        return Counts(len(outcomes), len(outcomes) - outcomes.count("failed"), len(outcomes) + missing)
+        return Counts(done.known, done.passed, done.known + missing)
 
 
 @contextlib.contextmanager
 def open_class(
     folder: GradesFolder,
     grading: Grading,
-    tests: Sequence[str],
+    tests: Mapping[str, str],
     roster: Roster | None = None,
     submissions: Sequence[Submission] = (),
 ) -> Iterator[GradedClass]:
@@ -94,7 +96,7 @@ def open_class(
         with disk_errors(folder.out):
             everybody = folder.begin(submissions, grading, tests, roster)
         by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
-        yield GradedClass(folder.out, grading, list(tests), by_name, roster, folder.news)
+        yield GradedClass(folder.out, grading, tests, by_name, roster, folder.news)
 
 
 def peek_at_class(out: Path) -> GradedClass:

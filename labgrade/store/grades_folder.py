@@ -13,7 +13,7 @@ import fcntl
 import json
 import os
 import random
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -35,6 +35,7 @@ from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path
+from labrun.labs import with_parts
 
 ROSTER, GROUPS = "roster.csv", "groups.csv"
 SCORES = "scores.csv"
@@ -93,11 +94,12 @@ def with_stored_rules(grading: Grading, out: Path) -> Grading:
     return grading
 
 
-def read_grading(out: Path) -> tuple[Grading, list[str]]:
-    """The policy and the names of the tests of a grading. Raises GradingError."""
+def read_grading(out: Path) -> tuple[Grading, dict[str, str]]:
+    """The policy of a grading, and the part of each test by its name. Raises GradingError."""
     known = read_settings(out)
     try:
-        return old_releases.with_its_rules(msgspec.convert(known["policy"], Grading), known), list(known["tests"])
+        grading = old_releases.with_its_rules(msgspec.convert(known["policy"], Grading), known)
+        return grading, with_parts(known["tests"], known.get("parts_of_tests", {}))
     except (KeyError, TypeError, msgspec.ValidationError):
         raise GradingError(f"{out} has a grading of another release: start the grading again") from None
 
@@ -154,7 +156,11 @@ class GradesFolder:
         self._held = contextlib.ExitStack()
 
     def begin(
-        self, submissions: Sequence[Submission], grading: Grading, tests: Sequence[str], roster: Roster | None = None
+        self,
+        submissions: Sequence[Submission],
+        grading: Grading,
+        tests: Mapping[str, str],
+        roster: Roster | None = None,
     ) -> list[Graded]:
         """Begin a grading, or go on with one. Returns `submissions` and the others that have results here.
 
@@ -166,7 +172,7 @@ class GradesFolder:
         self.out.mkdir(parents=True, exist_ok=True)
         self.hold()
         before = self._check(grading) if file.exists() else {}
-        requested = {"tests": list(tests), "policy": asdict(grading)}
+        requested = {"tests": list(tests), "parts_of_tests": dict(tests), "policy": asdict(grading)}
         settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
         replace_file(file, json.dumps(settings, indent=1).encode())
         not_graded_now = read_submissions(self.out)

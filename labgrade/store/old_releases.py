@@ -18,12 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from labgrade.base.policy import Grading, Mode
-from labgrade.store.trial_results import Graded, Tally, TrialCounts
+from labgrade.store.trial_results import Graded, TrialCounts
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import MAX_TEXTS, Key, Plan, Run
+from labgrade.worker.run_folder import MAX_TEXTS, Plan, Run
 from labrpc.harness.wording import counted
 from labrun.record import Record
 from labrun.scoring import Counted
+from labrun.trial_id import Key
 
 FORMER_TIMEOUTS: dict[Mode, float] = {"sim": 30.0, "race": 120.0}
 
@@ -104,26 +105,25 @@ class _GradedEarlier(Graded):
         for plan, record in self._read():
             is_new = self.add(plan.stage, record)
             if is_new and plan.stage == "trials" and plan.isolated is None and record.cause != "load":
-                self.unconfirmed.add(Key(record.test, record.trial))
+                self.unconfirmed.add(record.key)
 
     def trials_wanted(self, test: str, g: Grading) -> int:
         if not self.unconfirmed:
             return g.all_trials
-        keys = [key for key in self.unconfirmed if key.test == test and key.trial < g.trials]
-        failed = sum(self.tally["trials"][key] == "failed" for key in keys)
+        trials = [key.trial for key in self.unconfirmed if key.test == test and key.trial < g.trials]
+        failed = self.tally["trials"].count(test, trials).failed
         is_lost = failed > 0 if g.rule == "all" else failed == g.trials
-        isolated = self.tally["isolated"].of(test).known + g.trials - len(keys)
+        isolated = self.tally["isolated"].count(test).known + g.trials - len(trials)
         return g.trials + (0 if is_lost else max(0, max(g.confirm, self.former_confirm) - isolated))
 
     def count_trials(self, test: str, g: Grading) -> TrialCounts:
         wanted, missing, passed, further, further_passed, share = super().count_trials(test, g)
-        tally, former = self.tally["trials"], self.tally["isolated"].of(test)
+        tally, former = self.tally["trials"], self.tally["isolated"].count(test)
         if self.unconfirmed:
-            keys = [key for trial in range(wanted) if (key := Key(test, trial)) not in self.unconfirmed]
-            new = Tally({key: tally[key] for key in keys if key in tally}).of(test)
-            isolated = Counted(former.known + new.known, former.passed + new.passed, former.warned or new.warned)
-            scoring = replace(g.scoring, trials=g.trials, confirm=former.known + len(keys))
-            share = scoring.share(tally.of(test, g.trials), isolated)
+            trials = [trial for trial in range(wanted) if Key(test, trial) not in self.unconfirmed]
+            isolated = Counted.sum([former, tally.count(test, trials)])
+            scoring = replace(g.scoring, trials=g.trials, confirm=former.known + len(trials))
+            share = scoring.share(tally.count(test, range(g.trials)), isolated)
         wanted, further = wanted + former.known, further + former.known
         return TrialCounts(wanted, missing, passed + former.passed, further, further_passed + former.passed, share)
 

@@ -1,6 +1,6 @@
 """A submission with the results of its trials.
 
-Only the outcomes (Tally) stay in memory, because the records of a large class need too much. `Graded.records` reads
+Only the verdicts (Tally) stay in memory, because the records of a large class need too much. `Graded.records` reads
 them again.
 """
 
@@ -8,32 +8,27 @@ from __future__ import annotations
 
 import contextlib
 import traceback
-from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal, NamedTuple, get_args
+from typing import NamedTuple, get_args
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import GRADERS_OWN, Refused
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Key, Plan, Run, Stage
+from labgrade.worker.run_folder import Plan, Run, Stage
 from labrpc.harness.wording import shown
 from labrun.record import COSTLY, Record
-from labrun.scoring import Counted
+from labrun.tally import Tally
+from labrun.trial_id import Key
 
 STAGES: tuple[Stage, ...] = ("trials", "hunt")
 
 
-class Tally(dict[Key, Literal["passed", "warned", "failed"]]):
-    """The outcomes of the trials that have a record. "warned" means that the trial has passed with a warning."""
-
-    def of(self, test: str, trials: int | None = None) -> Counted:
-        """Count the outcomes of a test's first `trials` trials, or of all."""
-        everything = list(self.items())  # a copy, because other threads add trials
-        found = [outcome for key, outcome in everything if key.test == test and (trials is None or key.trial < trials)]
-        return Counted(len(found), len(found) - found.count("failed"), "warned" in found)
+class Unjudged(Exception):
+    """A test has given no verdict, which is not the submission's fault. The message says why."""
 
 
 class CostlyFailures(NamedTuple):
@@ -62,7 +57,6 @@ class Graded:
     folder: Path  # of its results
     tally: dict[Stage, Tally] = field(default_factory=lambda: {stage: Tally() for stage in get_args(Stage)})
     costly: dict[str, CostlyFailures] = field(default_factory=dict)  # by test
-    loads: Counter[str] = field(default_factory=Counter)  # by test: trials for which the machine was too busy
     lab: str = ""  # the version of the lab that judged it first
     trouble: str = ""  # why it cannot be graded now
     not_judged: bool = False  # whether the trouble is not the submission's fault, so that it has no score yet
@@ -78,19 +72,20 @@ class Graded:
 
     def add(self, stage: Stage, record: Record) -> bool:
         """Count a record, and return whether it was new."""
-        if record.cause == "load":
-            self.loads[record.test] += 1
-            return True
-        tally, key = self.tally[stage], Key(record.test, record.trial)
-        if key in tally:
+        if not self.tally[stage].add(record):
             return False
-        tally[key] = "failed" if not record.passed else "warned" if record.warnings else "passed"
+        if record.cause == "load":
+            return True
         self.lab = self.lab or record.lab
         if record.cause != "not_run":
             costly = record.costly or record.cause in COSTLY
             number = self.costly.get(record.test, CostlyFailures()).number
             self.costly[record.test] = CostlyFailures(number + 1, record.message) if costly else CostlyFailures()
         return True
+
+    def loads(self, test: str) -> int:
+        """How often the machine was too busy to judge a trial of a test."""
+        return sum(tally.unjudged.get(test, 0) for tally in self.tally.values())
 
     def _read(self) -> Iterator[tuple[Plan, Record]]:
         """Read all records of the submission's runs."""
@@ -110,7 +105,7 @@ class Graded:
 
     def count_trials(self, test: str, g: Grading) -> TrialCounts:
         wanted, tally = self.trials_wanted(test, g), self.tally["trials"]
-        first, whole = tally.of(test, g.trials), tally.of(test, wanted)
+        first, whole = tally.count(test, range(g.trials)), tally.count(test, range(wanted))
         further, further_passed = wanted - g.trials, whole.passed - first.passed
         return TrialCounts(wanted, wanted - whole.known, whole.passed, further, further_passed, g.scoring.share(whole))
 
@@ -119,7 +114,7 @@ class Graded:
         found: dict[Stage, dict[Key, Record]] = defaultdict(dict)
         for plan, record in self._read():
             if record.cause != "load":
-                found[plan.stage].setdefault(Key(record.test, record.trial), record)
+                found[plan.stage].setdefault(record.key, record)
         return found
 
     def log_trouble(self, text: str) -> None:
@@ -139,7 +134,7 @@ class Graded:
             if not self.trouble:
                 self.not_judged = not isinstance(e, Refused)
                 unexpected = f"an error in the grader, not in the submission: {type(e).__name__}: {shown(str(e), 300)}"
-                self.trouble = unexpected if self.not_judged else str(e)
+                self.trouble = str(e) if isinstance(e, (Refused, Unjudged)) else unexpected
             self.log_trouble(traceback.format_exc(limit=20))
 
 
@@ -150,6 +145,7 @@ class Block:
     graded: Graded
     stage: Stage
     trials: Sequence[Key]
+    parts: Mapping[str, str] = field(default_factory=dict)  # of the tests, by their names
     busy: set[Key] = field(default_factory=set)  # trials that the machine was too busy to judge
 
     @property

@@ -1,11 +1,11 @@
-"""Files through which a grader (labgrade.running) and a process that it starts (labgrade.worker.plugin) exchange data.
+"""Files through which a grader (labgrade.running) and a process that it starts (labrun.worker) exchange data.
 
 A run is one such process. It has a folder with these files:
 
 - `plan.json` (Plan): what to run, and how. Only the grader reads and writes it.
 - `ended.jsonl`: records that the grader writes for trials that the process could not record.
-- `box/`: the only folder in which the process may write. The grader puts `task.json` (Task) there first. The process
-  writes `report/` (labrun.report), and `current`, which names the running trial in case the process ends during it.
+- `box/`: the only folder in which the process may write. It has the files of labrun.worker.exchange, and the
+  process's `report/` (labrun.report).
 
 A judge writes the records of isolated trials, and a submission has no access to them. During a hunt, however, the
 submission runs in the process that writes the records, and can put anything into the box: links, FIFOs, forged records.
@@ -25,13 +25,15 @@ import stat
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Any, Literal, NamedTuple
+from typing import IO, Literal
 
 import msgspec
 
 from labrpc.harness.wording import shown
-from labrun.record import Cause, Mode, NodeId, Record, from_line, to_line
+from labrun.record import Cause, Mode, Record, from_line, to_line
 from labrun.report import RECORDS
+from labrun.trial_id import Key
+from labrun.worker.exchange import CURRENT, OUTCOMES, Skip, Task, decode_line
 
 Stage = Literal["trials", "hunt", "isolated"]
 """The stages of a grading: "trials", and "hunt" (labrun.hunt) for each part with a passed test.
@@ -47,27 +49,6 @@ KEPT = re.compile(rf"plan\.json|ended\.jsonl|box/report/({re.escape(RECORDS)}|{L
 MAX_LOGS = 200  # logs that are kept of one run, and also the limit for its pictures
 MAX_STORY = 5_000  # characters of the failing scenario that a hunt has found
 MAX_TEXTS = 20  # warnings that are kept of a trial, and also the limit for its broken rules and its causes
-
-
-class Key(NamedTuple):
-    """A test and the number of its trial. The trial's seed is the grading's seed plus this number."""
-
-    test: str
-    trial: int
-
-    @classmethod
-    def of(cls, nodeid: str) -> Key | None:
-        found = NodeId.parse(nodeid)
-        return cls(found.test, found.trial) if found else None
-
-
-@dataclass(frozen=True)
-class Task:
-    """The grader's instructions for a process that runs trials."""
-
-    todo: list[Key]
-    called: str  # the argument of --raft in the command with which the student repeats a trial
-    servers: dict[str, Any] | None = None  # only for a judge: the sandbox and the limits of its server processes
 
 
 @dataclass(frozen=True)
@@ -94,12 +75,10 @@ class Run:
         self._plan: Plan | None = None
         self._read: dict[str, int] = {}  # by file: how many bytes `new_records` has read, in whole lines
 
-    # -- the grader's side --
-
     def prepare(self, plan: Plan, task: Task) -> None:
         """Write the files that the process needs. Raises OSError."""
         self.box.mkdir(parents=True)
-        (self.box / "task.json").write_bytes(msgspec.json.encode(task))
+        task.write(self.box)
         (self.folder / "plan.json").write_bytes(msgspec.json.encode(plan))
         self._plan = plan
 
@@ -125,7 +104,7 @@ class Run:
                     record = from_line(line.replace(copy, b"") if plan.copy else line)
                 except (msgspec.MsgspecError, ValueError):
                     continue
-                if (record.test, record.trial) in todo:
+                if record.key in todo:
                     yield _received(record, plan, f"runs/{self.folder.name}/box/report", grader=name == "ended.jsonl")
 
     def _new_lines(self, name: str) -> Iterator[bytes]:
@@ -171,22 +150,18 @@ class Run:
     def current(self) -> Key | None:
         """Return the trial that the process recorded as running, or None."""
         try:
-            with opened(self.box, "current") as file:
-                return Key.of(file.read(1000).decode(errors="replace"))
-        except OSError:
+            with opened(self.box, CURRENT) as file:
+                record = from_line(file.read(MAX_READ))
+        except (OSError, ValueError, msgspec.MsgspecError):
             return None
+        return Key(shown(record.test), record.trial)
 
-    # -- the process's side --
-
-    @staticmethod
-    def task(box: Path) -> Task:
-        return msgspec.json.decode((box / "task.json").read_bytes(), type=Task)
-
-    @staticmethod
-    def begins(box: Path, nodeid: str) -> None:
-        new = box / f"current.{os.getpid()}"
-        new.write_text(nodeid)
-        new.replace(box / "current")  # atomic, because processes that the submission forked may write it, too
+    def first_skip(self) -> Skip | None:
+        """Return the first trial that the process has left out, with the reason."""
+        with contextlib.suppress(OSError, ValueError, msgspec.MsgspecError), opened(self.box, OUTCOMES) as file:
+            if isinstance(ending := decode_line(file.readline(MAX_READ)), Skip):
+                return ending
+        return None
 
 
 def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from labrun.scoring import Policy
+from labrun.trial_id import hunt_of
 
 
 @dataclass(frozen=True)
@@ -16,34 +18,32 @@ class Check:
     options: tuple[str, ...]  # of pytest
     weight: int = 0  # its share of a part's time
     slowdown: float = 1.0  # a guess at the cost of a trial, in trials of TESTS
+    is_graded: bool = False  # for real threads: whether the policy's grader runs its trials there
 
 
-TESTS = Check("tests", ("--sim", "--paper"), weight=3)
+TESTS = Check("tests", ("--sim",), weight=3)
 HUNT = Check("hunt", (), weight=4)
-RACE = Check("race", ("--race", "--paper"), weight=1, slowdown=4)
-ISOLATED = Check("isolated", ("--sim", "--isolate", "--paper"), weight=1, slowdown=4)
-REAL = Check("real", ("--isolate", "--paper"))  # its trials mostly wait, so they run beside the others
+RACE = Check("race", ("--race",), weight=1, slowdown=4)
+ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4)
+REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
 
 ORDER = [check.name for check in (TESTS, HUNT, RACE, ISOLATED, REAL)]
 """The cheapest checks come first. Their failures are also the easiest ones to repeat and to explain."""
 
 
-def checks_for(policy: Policy | None, *, can_isolate: bool = sys.platform != "win32") -> list[Check]:
+def checks_for(
+    parts: Sequence[Part], policy: Policy | None, *, can_isolate: bool = sys.platform != "win32"
+) -> list[Check]:
     """Return the checks that this machine can run. One of them runs trials as the policy's grader does."""
     mode = policy.mode if policy else "sim"
-    checks = [TESTS, HUNT, RACE]
+    checks = [TESTS, HUNT, RACE] if any(part.has_hunt for part in parts) else [TESTS, RACE]
     if can_isolate and mode == "race":
-        checks.append(replace(ISOLATED, options=("--race", "--isolate", "--paper"), slowdown=10))
+        checks.append(replace(ISOLATED, options=("--race", "--isolate"), slowdown=10))
     elif can_isolate:
         checks.append(ISOLATED)
     if mode == "real":
-        checks.append(REAL if can_isolate else replace(REAL, options=("--paper",)))
-    return checks
-
-
-def hunt_of(part: str) -> str:
-    """Return the name under which a part's hunt runs as a test."""
-    return f"TestHunt{part}"
+        return [*checks, replace(REAL, options=("--isolate",) if can_isolate else (), is_graded=True)]
+    return [*checks, REAL]
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,11 @@ class Part:
     name: str  # "" for a student's tests without a marker
     tests: tuple[str, ...]
     scenarios: frozenset[str] = frozenset()  # the tests that a hunt has written. They have one seed, and one way to run
-    is_hunted: bool = True
+    has_hunt: bool = True  # whether the lab has one for this part
+    is_whole: bool = True  # whether all of the lab's tests of this part are selected; only then is it hunted
+    has_rules: bool = True  # whether the lab has rules for --paper
+    extended_rules: frozenset[str] = frozenset()
+    weight: int = 2  # its share of the time
 
     @property
     def title(self) -> str:
@@ -62,5 +66,5 @@ class Part:
     def tests_of(self, check: Check) -> list[str]:
         """Return the tests that a check runs. A hunt counts as one test."""
         if check.name == HUNT.name:
-            return [hunt_of(self.name)] if self.is_hunted else []
+            return [hunt_of(self.name)] if self.has_hunt and self.is_whole else []
         return [test for test in self.tests if check == TESTS or test not in self.scenarios]

@@ -8,24 +8,27 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, hunt_of
-from labrun.check.results import Flaw, Results, Tally
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
+from labrun.check.results import Results
 from labrun.lab_files import HOME, MANIFEST
-from labrun.parts import part_of
+from labrun.labs import with_parts
 from labrun.scoring import Counted, Policy, cost_of_hunt
+from labrun.tally import Verdict
+from labrun.trial_id import hunt_of
 
 
 def read_policy() -> Policy | None:
     """Return the policy of this handout; None if there is no handout, or if it was made without a policy."""
     try:
-        return msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
+        policy = msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
     except (OSError, ValueError, KeyError, TypeError):
         return None
+    return replace(policy, parts=with_parts(policy.points, policy.parts))
 
 
 def graded_tests(policy: Policy) -> set[str]:
     """Return the tests that give points, and the hunts that can cost some."""
-    return {*policy.points, *(hunt_of(part_of(test)) for test in policy.points if policy.hunt_cost)}
+    return {*policy.points, *(hunt_of(part) for part in policy.parts.values() if policy.hunt_cost)}
 
 
 @dataclass(frozen=True)
@@ -44,15 +47,14 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     graded = [test for test in tests if test in policy.points]
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
-    hunt = results.tally(HUNT, hunt_of(part))
-    in_hunt: list[Flaw] = ["failure", *_rules(policy)]
-    cost = cost_of_hunt(points, policy.hunt_cost) if hunt.count(in_hunt) else 0
+    hunt = results.tally(HUNT).count(hunt_of(part), failures=["failure", *_rules(policy)])
+    cost = cost_of_hunt(points, policy.hunt_cost) if hunt.failed else 0
     return Estimate(
         round(points - cost, 2),
         round(sum(policy.points[test] for test in graded), 2),
         tuple(test for test, share in shares.items() if share is None),
         has_lost=bool(cost) or any(share is not None and share < 1 for share in shares.values()),
-        lacks_hunt=bool(policy.hunt_cost and points and not hunt.trials),
+        lacks_hunt=bool(policy.hunt_cost and points and not hunt.known),
     )
 
 
@@ -63,29 +65,31 @@ def _share(policy: Policy, results: Results, test: str) -> float | None:
     among them, so the grader's way also counts alone.
     """
     scoring = replace(policy.scoring, not_run="leave out")
-    groups = [[TESTS, RACE, ISOLATED, REAL], [ISOLATED, REAL], [RACE] * (policy.mode == "race")]
-    counts = [_count(policy, [results.tally(check, test) for check in group]) for group in groups]
+    as_graded = [ISOLATED, REAL] if policy.mode == "real" else [ISOLATED]
+    groups = [[TESTS, RACE, *as_graded], as_graded]
+    if policy.mode == "race":
+        groups.append([RACE])
+    counts = [_count(policy, results, test, group) for group in groups]
     return min((scoring.share(counted) for counted in counts if counted.known), default=None)
 
 
-def _count(policy: Policy, tallies: Sequence[Tally]) -> Counted:
+def _count(policy: Policy, results: Results, test: str, checks: Sequence[Check]) -> Counted:
     """Count trials as the grader would."""
-    trials = sum(tally.trials for tally in tallies)
-    failed = sum(tally.count(_failing(policy)) for tally in tallies)
-    return Counted(trials, trials - failed, any(tally.count(_warning(policy)) for tally in tallies))
+    failures, warnings = _failing(policy), _warning(policy)
+    return Counted.sum(results.tally(check).count(test, failures=failures, warnings=warnings) for check in checks)
 
 
-def _rules(policy: Policy) -> list[Flaw]:
+def _rules(policy: Policy) -> list[Verdict]:
     return ["rule", "extended rule"] if policy.counts_extended_rules else ["rule"]
 
 
-def _failing(policy: Policy) -> list[Flaw]:
-    """Return the flaws for which the grader fails a trial."""
-    races: list[Flaw] = ["race"] if policy.mode == "race" else []
+def _failing(policy: Policy) -> list[Verdict]:
+    """Return the verdicts for which the grader fails a trial."""
+    races: list[Verdict] = ["race"] if policy.mode == "race" else []
     return ["failure", *races, *(_rules(policy) if policy.paper == "fail" else ())]
 
 
-def _warning(policy: Policy) -> list[Flaw]:
-    """Return the flaws that the grader takes for a warning."""
-    extended: list[Flaw] = ["extended warning"] if policy.counts_extended_rules else []
+def _warning(policy: Policy) -> list[Verdict]:
+    """Return the verdicts that the grader takes for a warning."""
+    extended: list[Verdict] = ["extended warning"] if policy.counts_extended_rules else []
     return ["warning", *extended, *(_rules(policy) if policy.paper == "warn" else ())]

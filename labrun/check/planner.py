@@ -4,26 +4,28 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from labrun.check.checks import HUNT, REAL, TESTS, Check, Part
 from labrun.check.jobs import Job
 from labrun.check.results import Finding, Results
+from labrun.trial_id import Key
 
 MAX_TRIALS = 500  # in a job
 FIRST_HUNT = 10.0  # s of a hunt that only serves the estimate of points
-REAL_SECONDS = 15.0  # a guess at a trial on real threads
+REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
 
 
 @dataclass
 class Planner:
-    """Plans jobs from the results so far. `busy` has the jobs that run, each with the tests of its remaining trials."""
+    """Plans jobs from the results so far. `busy` has the jobs that run, each with its remaining trials."""
 
     results: Results
     checks: Sequence[Check]
     cores: int
-    busy: dict[Job, list[str]] = field(default_factory=dict)
+    graded: Collection[str]
+    busy: dict[Job, list[Key]] = field(default_factory=dict)
     impossible: set[tuple[str, str]] = field(default_factory=set)  # checks with tests that were skipped or cannot run
 
     def next_job(self, part: Part, seconds: float, time_left: float) -> Job | None:
@@ -46,34 +48,59 @@ class Planner:
         tests = [test for test in tests if not self._waiting(check)[test]]
         return self._job(part, check, tests[: math.ceil(len(part.tests) / self.cores)], FIRST_HUNT * (check == HUNT))
 
-    def real_job(self, parts: Sequence[Part], graded: Collection[str], time_left: float) -> Job | None:
-        """Plan trials on real threads, for the first of the parts with the fewest such trials."""
-        check = next((check for check in self.checks if check.name == REAL.name), None)
-        if check is None:
-            return None
+    def real_job(self, parts: Sequence[Part], time_left: float) -> Job | None:
+        """Plan a trial on real threads that ends within `time_left`. The trials that the verdict needs come first."""
+        check = next(check for check in self.checks if check.name == REAL.name)
+        for part, test in [*self._needed_on_real_threads(parts, check), *self._optional_on_real_threads(parts, check)]:
+            if self._cost(check, test) <= time_left:
+                return self._job(part, check, [test], self._cost(check, test))
+        return None
+
+    def _needed_on_real_threads(self, parts: Sequence[Part], check: Check) -> Iterator[tuple[Part, str]]:
         waiting = self._waiting(check)
-        candidates = [
-            (self.results.tally(check, test).trials + waiting[test], part, test)
+        for part in parts:
+            has_begun = any(waiting[test] for test in part.tests)
+            for test in self.untried(part, check):
+                if not (waiting[test] if self._is_graded(check, test) else has_begun):
+                    yield part, test
+
+    def _optional_on_real_threads(self, parts: Sequence[Part], check: Check) -> list[tuple[Part, str]]:
+        """Return the graded tests, with the fewest trials first. Other tests get one trial each, one at a time."""
+        waiting = self._waiting(check)
+        trials = {
+            (part, test): self.results.trials(check, test) + waiting[test]
             for part in parts
             for test in self._possible(part, check)
-            if test in graded and self._cost(check, test) <= time_left
-        ]
-        if not candidates:
-            return None
-        _, part, test = min(candidates, key=lambda candidate: candidate[0])
-        return self._job(part, check, [test], self._cost(check, test))
+        }
+        if check.is_graded:
+            return sorted((key for key in trials if key[1] in self.graded), key=trials.__getitem__)
+        return [] if waiting else [key for key, number in trials.items() if not number]
+
+    def _is_graded(self, check: Check, test: str) -> bool:
+        return check.is_graded and test in self.graded
 
     def repetition(self, finding: Finding, parts: Sequence[Part]) -> Job | None:
         """Plan the trial of a finding in an earlier version of the solution, if it is selected."""
         for part in (part for part in parts if part.name == finding.part):
             for check in (check for check in self.checks if check.name == finding.check):
                 if finding.record.test in part.tests_of(check):
-                    return Job(part, check, ((finding.record.test, finding.record.seed),), 0.0, is_repetition=True)
+                    trial = Key(finding.record.test, finding.record.seed)
+                    return Job(part, check, (trial,), 0.0, is_repetition=True)
         return None
 
     def untried(self, part: Part, check: Check) -> list[str]:
-        """Return the tests of which a check could run a trial, but has not ended one."""
-        return [test for test in self._possible(part, check) if not self.results.tally(check, test).trials]
+        """Return the tests that need a first trial in a check.
+
+        Real threads take long. They need only the tests that are graded there, but at least one test of the part.
+        """
+        possible = self._possible(part, check)
+        untried = [test for test in possible if not self.results.trials(check, test)]
+        if check.name != REAL.name:
+            return untried
+        graded = [test for test in untried if self._is_graded(check, test)]
+        if graded or not untried or untried != possible:
+            return graded
+        return [min(untried, key=lambda test: self._cost(check, test))]
 
     def _possible(self, part: Part, check: Check) -> list[str]:
         return [t for t in part.tests_of(check) if self.impossible.isdisjoint([(TESTS.name, t), (check.name, t)])]
@@ -84,7 +111,7 @@ class Planner:
         costs = {test: self._cost(check, test) for test in self._possible(part, check) if test not in part.scenarios}
         fitting = {test: cost for test, cost in costs.items() if cost <= time_left}
         waiting = self._waiting(check)
-        counts = {test: self.results.tally(check, test).trials + waiting[test] for test in fitting}
+        counts = {test: self.results.trials(check, test) + waiting[test] for test in fitting}
         tests: list[str] = []
         total = 0.0
         while counts and len(tests) < MAX_TRIALS:
@@ -100,26 +127,26 @@ class Planner:
         """Make a job with one trial for each of `tests`, and use up their seeds."""
         trials = []
         for test in tests:
-            tally = self.results.tally(check, test)
-            trials.append((test, tally.next_seed))
-            tally.next_seed += 1
+            effort = self.results.effort(check, test)
+            trials.append(Key(test, effort.next_seed))
+            effort.next_seed += 1
         return Job(part, check, tuple(trials), seconds) if trials else None
 
     def _cost(self, check: Check, test: str) -> float:
         """Estimate the seconds of a trial. In virtual time, the test must have had a trial in TESTS."""
-        own, plain = self.results.tally(check, test), self.results.tally(TESTS, test)
-        if own.trials:
-            return own.seconds / own.trials
+        if trials := self.results.trials(check, test):
+            return self.results.effort(check, test).seconds / trials
+        plain = self.results.effort(TESTS, test)
         if check.name == REAL.name:
-            return REAL_SECONDS
-        return check.slowdown * plain.seconds / plain.trials
+            return plain.duration or REAL_SECONDS
+        return check.slowdown * plain.seconds / self.results.trials(TESTS, test)
 
     def _waiting(self, check: Check) -> Counter[str]:
-        return Counter(test for job, tests in self.busy.items() if job.check == check for test in tests)
+        return Counter(test for job, trials in self.busy.items() if job.check == check for test, _ in trials)
 
     def _time_used(self, part: Part, check: Check) -> float:
         """Return the seconds that a check has used for a part, and that its running jobs will use."""
-        used = sum(self.results.tally(check, test).seconds for test in part.tests_of(check))
-        busy = [(job, tests) for job, tests in self.busy.items() if (job.part, job.check) == (part, check)]
-        planned = sum(job.seconds * len(tests) / len(job.trials) for job, tests in busy)
+        used = sum(self.results.effort(check, test).seconds for test in part.tests_of(check))
+        busy = [(job, trials) for job, trials in self.busy.items() if (job.part, job.check) == (part, check)]
+        planned = sum(job.seconds * len(trials) / len(job.trials) for job, trials in busy)
         return used + planned + (check == TESTS)  # so the other checks come before more trials

@@ -2,43 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Literal
 
 import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, Check, Part
-from labrun.labs.lab2.rules import EXTENDED_RULES
 from labrun.record import LAB_WARNING, Record, without_numbers
+from labrun.tally import Tally
+from labrun.worker.exchange import Outcome
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
-
-Flaw = Literal["failure", "race", "rule", "extended rule", "warning", "extended warning"]
-"""The worst thing in a trial. All but the first have passed the lab's own checks, and a policy says what they cost."""
-
-FINDINGS: tuple[Flaw, ...] = ("failure", "race", "rule", "extended rule")
-
-
-def flaw_of(record: Record) -> Flaw | None:
-    if record.cause == "paper":
-        return "extended rule" if EXTENDED_RULES.issuperset(record.broken_rules or [""]) else "rule"
-    if not record.passed:
-        return "race" if record.cause == "race" else "failure"
-    if record.warnings:
-        return "extended warning" if EXTENDED_RULES.issuperset(record.warning_kinds or [""]) else "warning"
-    return None
-
-
-@dataclass(frozen=True)
-class Outcome:
-    """A trial or a hunt that has ended."""
-
-    record: Record
-    text: str = ""  # the whole message of a failure
-    warnings: tuple[str, ...] = ()  # that are not in the record
-    scenarios: int = 0  # of a hunt
 
 
 @dataclass(frozen=True)
@@ -52,20 +26,13 @@ class Finding:
 
 
 @dataclass
-class Tally:
-    """The trials of one test in one check. For a hunt, a trial is a scenario."""
+class Effort:
+    """The work for one test in one check."""
 
     next_seed: int
-    trials: int = 0
-    flaws: dict[Flaw, int] = field(default_factory=dict)  # how many trials had each
     seconds: float = 0.0  # of real time, for all trials
-
-    def count(self, flaws: Iterable[Flaw]) -> int:
-        return sum(self.flaws.get(flaw, 0) for flaw in flaws)
-
-    @property
-    def findings(self) -> int:
-        return self.count(FINDINGS)
+    duration: float = 0.0  # of the longest trial on its own clock, which may be virtual
+    scenarios: int = 0  # of a hunt
 
 
 @dataclass(frozen=True)
@@ -85,26 +52,37 @@ class Results:
     first_seed: int
     runs: int = 0  # of --check
     seconds: float = 0.0  # that these have taken
-    tallies: dict[str, dict[str, Tally]] = field(default_factory=dict)  # by check and test
+    addresses: dict[str, str] = field(default_factory=dict)  # of the tests, by their names
+    tallies: dict[str, Tally] = field(default_factory=dict)  # by check; a trial's number is its seed
+    efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
     findings: list[Finding] = field(default_factory=list)  # the first one of each test in each check
     warnings: dict[str, Warned] = field(default_factory=dict)  # by their text without numbers
-    unchecked: list[str] = field(default_factory=list)  # rules of the paper, with the reasons
+    unchecked: list[str] = field(default_factory=list)  # rules, with the reasons
     to_repeat: list[Finding] = field(default_factory=list)  # findings in an earlier version
 
-    def tally(self, check: Check, test: str) -> Tally:
-        return self.tallies.setdefault(check.name, {}).setdefault(test, Tally(self.first_seed))
+    def tally(self, check: Check) -> Tally:
+        return self.tallies.setdefault(check.name, Tally())
+
+    def effort(self, check: Check, test: str) -> Effort:
+        return self.efforts.setdefault(check.name, {}).setdefault(test, Effort(self.first_seed))
+
+    def trials(self, check: Check, test: str) -> int:
+        """Return the number of a test's trials with a verdict, or of a hunt's scenarios."""
+        return self.effort(check, test).scenarios or len(self.tally(check).verdicts.get(test, ()))
 
     def add(self, part: Part, check: Check, outcome: Outcome) -> None:
-        record = outcome.record
-        tally = self.tally(check, record.test)
-        tally.trials += outcome.scenarios or 1
-        tally.seconds += record.elapsed
+        record, tally = outcome.record, self.tally(check)
+        is_first_failure = not record.passed and not tally.count(record.test).failed
+        if not tally.add(record, part.extended_rules) or record.cause == "load":
+            return
+        effort = self.effort(check, record.test)
+        effort.seconds += record.elapsed
+        effort.duration = max(effort.duration, record.seconds or 0.0)
+        effort.scenarios += outcome.scenarios
         if record.passed:
             self._add_warnings(part, outcome)
-        elif not tally.findings:
+        elif is_first_failure:
             self.findings.append(Finding(part.name, check.name, record, outcome.text or record.message))
-        if flaw := flaw_of(record):
-            tally.flaws[flaw] = tally.flaws.get(flaw, 0) + 1
         self.unchecked = list(dict.fromkeys([*self.unchecked, *record.unchecked]))[:MAX_KEPT]
 
     def _add_warnings(self, part: Part, outcome: Outcome) -> None:
@@ -127,12 +105,14 @@ class Results:
 def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: bool) -> Results:
     """Return the saved results if they are of the same version. Otherwise return `fresh`, with failures to repeat."""
     try:
-        saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results)
+        saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results, str_keys=True)
     except msgspec.ValidationError:  # there are none, or another release has saved them
         return fresh
     if start_again:
         return fresh
-    if saved.version == fresh.version:
+    has_same_names = all(saved.addresses.get(test, address) == address for test, address in fresh.addresses.items())
+    if saved.version == fresh.version and has_same_names:
+        saved.addresses |= fresh.addresses
         return saved
     fresh.to_repeat = sorted(saved.findings, key=lambda f: ORDER.index(f.check)) or saved.to_repeat
     return fresh
@@ -140,4 +120,4 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: b
 
 def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
     if cache is not None:
-        cache.set(key, msgspec.to_builtins(results))
+        cache.set(key, msgspec.to_builtins(results, str_keys=True))

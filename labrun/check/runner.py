@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from labrun.check.checks import HUNT, ISOLATED, REAL, TESTS, Check, Part
+from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, Process
 from labrun.check.planner import Planner
-from labrun.check.results import Finding, Outcome, Results, flaw_of
+from labrun.check.results import Finding, Results
+from labrun.tally import verdict_of
+from labrun.trial_id import Key
+from labrun.worker.exchange import Outcome, Skip
 
 POLL = 0.05  # s
 START_UP = 1.0  # s that a job needs before its first trial
@@ -19,7 +23,10 @@ OVERTIME = 5.0  # s for which jobs may go on after the time is over
 HUNT_OVERTIME = 20.0  # a hunt that is late may have found a failure, which it shrinks and explains
 MAX_REPETITIONS = 3
 REAL_PER_CORE = 2  # jobs on real threads
-WEIGHTS = {"2A": 1, "2C": 3, "3A": 4, "3B": 3}  # of a part's share of the time; 2 for all others
+
+
+class _Interrupted(Exception):
+    """A signal or a changed file ends the check."""
 
 
 @dataclass
@@ -33,19 +40,22 @@ class Runner:
     cores: int
     start: Callable[[Job], Process]
     progress: Callable[[Part, float], None]  # gets the current part, and the seconds that are left
+    interruptions: Interruptions
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
+    obstacles: dict[str, str] = field(default_factory=dict, init=False)  # by test: why it cannot give a verdict
+    retries: int = field(default=0, init=False)  # of jobs whose process has ended too early
     unjudged: int = field(default=0, init=False)  # trials for which the machine was too busy
     repaired: list[Finding] = field(default_factory=list, init=False)  # findings whose trials pass now
 
     def __post_init__(self) -> None:
-        self.planner = Planner(self.results, self.checks, self.cores)
+        self.planner = Planner(self.results, self.checks, self.cores, self.graded)
         self._processes: list[Process] = []
         self._failed: list[Part] = []  # in this run
         self._end = 0.0
 
     def run(self, seconds: float) -> None:
-        """Run for about `seconds`. After KeyboardInterrupt, too, no job runs and the results are complete."""
+        """Run for about `seconds`. However it ends, no job runs afterwards, and the results are complete."""
         self._end = time.monotonic() + seconds
         try:
             self._repeat_findings()
@@ -53,6 +63,8 @@ class Runner:
                 self._check_parts()
             if self._failed:
                 self._complete(min(self._failed, key=self.parts.index))
+        except _Interrupted:
+            pass
         finally:
             for process in list(self._processes):
                 self._stop(process)
@@ -69,7 +81,7 @@ class Runner:
                 self._wait(job.part)
             if self._failed:
                 break
-            if self.results.tally(job.check, finding.record.test).trials:
+            if self.results.trials(job.check, finding.record.test):
                 self.repaired.append(finding)
         if jobs:
             self.results.to_repeat = []
@@ -78,8 +90,8 @@ class Runner:
         """Give each part its share of the time. A part with a finding is the last one."""
         for place, part in enumerate(self.parts):
             later = [] if self.results.findings_in(part) else self.parts[place + 1 :]
-            share = self._time_left() * _weight(part) / sum(map(_weight, [part, *later]))
-            self._check_part(part, share, [part, *later])
+            share = self._time_left() * part.weight / sum(other.weight for other in (part, *later))
+            self._check_part(part, share, [*self.parts[: place + 1], *later])
             if not later or self._has_failed_up_to(part):
                 break
         while self._processes and not self._has_failed_up_to(part):
@@ -89,7 +101,7 @@ class Runner:
         """Whether this run has found something in a part or before it. Real threads may be further ahead."""
         return any(self.parts.index(failed) <= self.parts.index(part) for failed in self._failed)
 
-    def _check_part(self, part: Part, share: float, parts_left: Sequence[Part]) -> None:
+    def _check_part(self, part: Part, share: float, on_real_threads: Sequence[Part]) -> None:
         """Start jobs for `share` seconds, and beyond that until each test has had a trial."""
         until = time.monotonic() + share
         seconds = min(max(share * self.cores / JOBS_PER_PART, MIN_JOB), MAX_JOB)
@@ -104,8 +116,8 @@ class Runner:
                 if not self._start(job):
                     break
             while self._count(real=True) < REAL_PER_CORE * self.cores:
-                unfailed = [later for later in parts_left if later not in self._failed]
-                if not self._start(self.planner.real_job(unfailed, self.graded, time_left)):
+                unfailed = [other for other in on_real_threads if other not in self._failed]
+                if not self._start(self.planner.real_job(unfailed, time_left)):
                     break
             if not self._processes:
                 return
@@ -120,13 +132,13 @@ class Runner:
         finding = self.results.findings_in(part)[0]
         earlier = part.tests[: part.tests.index(finding.record.test)] if finding.record.test in part.tests else ()
         among = {*(part.tests if finding.check != TESTS.name else earlier), *self.graded}
-        is_plain = finding.check == TESTS.name and flaw_of(finding.record) == "failure"
+        is_plain = finding.check == TESTS.name and verdict_of(finding.record) == "failure"
         for_points = {finding.check, *([] if is_plain else [ISOLATED.name, HUNT.name])} if self.graded else set()
         checks = [check for check in self.checks if check == TESTS or check.name in for_points]
         while True:
             needed = {(check, test) for check in checks for test in self.planner.untried(part, check) if test in among}
             for process in list(self._processes):
-                if needed.isdisjoint((process.job.check, test) for test in process.waiting):
+                if needed.isdisjoint((process.job.check, test) for test, _ in process.waiting):
                     self._stop(process)
             for check in checks if self._time_left() > 0 else ():
                 while len(self._processes) < self.cores and self._start(self.planner.first_trials(part, check, among)):
@@ -151,34 +163,55 @@ class Runner:
         """Wait for a moment. Take the new outcomes, and remove the jobs that have ended or are overdue."""
         self.progress(part, max(self._time_left(), 0))
         time.sleep(POLL)
+        ended = [process for process in self._processes if process.has_ended()]
+        if self.interruptions.signal or self.interruptions.has_file_changed():
+            raise _Interrupted
         for process in list(self._processes):
-            has_ended = process.has_ended()
-            self._take_outcomes(process)
-            if has_ended:
-                self._examine_end(process)
-            if has_ended or self._time_left() < -(HUNT_OVERTIME if process.job.check == HUNT else OVERTIME):
+            if self._time_left() < -(HUNT_OVERTIME if process.job.check == HUNT else OVERTIME):
                 self._stop(process)
+                continue
+            doubtful = self._take_outcomes(process)
+            if process in ended:
+                doubtful += self._examine_end(process)
+                self._stop(process)
+            if doubtful:
+                self.retries += 1
+                self._start(replace(process.job, trials=tuple(doubtful), is_retry=True))
 
-    def _take_outcomes(self, process: Process) -> None:
-        for outcome in process.new_outcomes():
-            self._add(process.job, outcome)
+    def _take_outcomes(self, process: Process) -> list[Key]:
+        """Count the new outcomes. Return the trials in which a server's process has ended: it may have been killed."""
+        job, outcomes, doubtful = process.job, process.new_outcomes(), []
+        if outcomes and self.interruptions.has_file_changed():
+            return []
+        for outcome in outcomes:
+            if isinstance(outcome, Skip):
+                self.obstacles.setdefault(outcome.key.test, outcome.reason)
+                self.planner.impossible.add((job.check.name, outcome.key.test))
+            elif outcome.record.cause == "exit" and not job.is_retry:
+                doubtful.append(outcome.key)
+            else:
+                self._add(job, outcome)
+        return doubtful
 
     def _add(self, job: Job, outcome: Outcome) -> None:
+        self.results.add(job.part, job.check, outcome)
         if outcome.record.cause == "load":
             self.unjudged += 1
-            return
-        self.results.add(job.part, job.check, outcome)
-        if not outcome.record.passed:
+        elif not outcome.record.passed:
             self._failed.append(job.part)
 
-    def _examine_end(self, process: Process) -> None:
+    def _examine_end(self, process: Process) -> list[Key]:
+        """Return the trials that an ended process has left for a retry. Only a second crash is the solution's fault."""
         job = process.job
-        if crash := process.crash():
+        if not (job.is_retry and process.waiting):
+            return process.waiting
+        description, crash = process.early_end()
+        if crash:
             self._add(job, crash)
-            return
-        if error := process.error():
-            self.errors.append(f"{job.part.title}, {job.check.name}: {error}")
-        self.planner.impossible.update((job.check.name, test) for test in process.waiting)
+        else:
+            self.errors.append(f"{job.part.title}, {job.check.name}: {description}")
+            self.planner.impossible.update((job.check.name, test) for test, _ in process.waiting)
+        return []
 
     def _stop(self, process: Process) -> None:
         self._processes.remove(process)
@@ -187,7 +220,3 @@ class Runner:
             self._take_outcomes(process)
         finally:
             process.close()
-
-
-def _weight(part: Part) -> int:
-    return WEIGHTS.get(part.name, 2)

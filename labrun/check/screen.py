@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from labrpc.harness.wording import counted, listed
-from labrun.check.checks import HUNT, ISOLATED, REAL, Check, Part
+from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
 from labrun.check.results import Finding, Warned
 from labrun.check.runner import Runner
 from labrun.command_line import shell
+from labrun.items.identities import WITHOUT_FIXTURE
 from labrun.items.last_screen import count_rows, first_rows, fit_failure
 from labrun.items.wrapping import wrap
-from labrun.parts import part_of
 from labrun.scoring import Policy
 from labrun.trials_table import table
 
@@ -37,7 +37,7 @@ class Screen:
     solution_options: Sequence[str]  # --raft and --service, with their values
     selection: Sequence[str]  # the paths, -m and -k of this run
     next_part: str  # the part to write after the selected ones, or ""
-    is_interrupted: bool = False
+    other_tests: Sequence[str] = ()  # that are selected, but lack the lab's fixture
 
     @property
     def finding(self) -> Finding | None:
@@ -47,16 +47,22 @@ class Screen:
     @property
     def title(self) -> str:
         results = self.runner.results
-        runs = f" in {results.runs} runs" * (results.runs > 1)
-        return f"lab: trials and scenarios of {results.seconds:.0f} s{runs}{', until Ctrl-C' * self.is_interrupted}"
+        runs = f" in {results.runs} runs" if results.runs > 1 else ""
+        signal = self.runner.interruptions.signal
+        return f"lab: trials and scenarios of {results.seconds:.0f} s{runs}{signal and f', until {signal}'}"
+
+    @property
+    def obstacles(self) -> dict[str, str]:
+        """Why some of the selected tests cannot give a verdict, by their names."""
+        return self.runner.obstacles | dict.fromkeys(self.other_tests, WITHOUT_FIXTURE)
 
     def lines(self, width: int, height: int) -> list[str]:
         """Return the lines below the title. They take at most `height` rows, unless that is very little."""
-        top = [*self._table(), *wrap("\n".join(self._points()), width)] if self.policy else self._table()
+        top = [*self._table(width), *wrap("\n".join(self._points()), width)] if self.policy else self._table(width)
         command = self._next_step()
         room = height - count_rows([*top, *command], width)
         notes = [row for note in self._notes() for row in wrap(note, width)]
-        notes = first_rows(notes, width, max(room - MIN_FINDING * bool(self.finding), 1))
+        notes = first_rows(notes, width, max(room - (MIN_FINDING if self.finding else 0), 1))
         finding = self._finding(width, room - count_rows(notes, width))
         return [*top, *finding, *notes, *command]
 
@@ -68,36 +74,42 @@ class Screen:
 
     # --- the table ---
 
-    def _table(self) -> list[str]:
+    def _table(self, width: int) -> list[str]:
+        lines = table(self._rows(is_narrow=False))
+        return lines if max(map(len, lines)) <= width else table(self._rows(is_narrow=True))
+
+    def _rows(self, *, is_narrow: bool) -> list[list[str]]:
         checks = self.runner.checks
-        rows = [["part", *(check.name for check in checks), *["points"] * bool(self.policy), ""]]
+        rows = [["part", *(check.name for check in checks), *(["points"] if self.policy else []), ""]]
         for part in self.runner.parts:
             points = [_points_cell(self._estimate(self.policy, part.name, part.tests))] if self.policy else []
-            rows.append([part.title, *(self._cell(part, check) for check in checks), *points, self._verdict(part)])
-        return table(rows)
+            cells = [self._cell(part, check, is_narrow=is_narrow) for check in checks]
+            rows.append([part.title, *cells, *points, self._verdict(part)])
+        return rows
 
     def _trials(self, part: Part, check: Check) -> int:
-        return sum(self.runner.results.tally(check, test).trials for test in part.tests_of(check))
+        return sum(self.runner.results.trials(check, test) for test in part.tests_of(check))
 
-    def _cell(self, part: Part, check: Check) -> str:
-        """The number of trials or scenarios, as in "40" or "40 (3 failed)"."""
-        failed = sum(self.runner.results.tally(check, test).findings for test in part.tests_of(check))
+    def _cell(self, part: Part, check: Check, *, is_narrow: bool = False) -> str:
+        """The number of trials or scenarios, as in "40" or "40 (3 failed)"; in a narrow table "3/40"."""
+        failed = sum(self.runner.results.tally(check).count(test).failed for test in part.tests_of(check))
         trials = self._trials(part, check)
-        return f"{trials} ({failed} failed)" if failed else str(trials or "-")
+        if not failed:
+            return str(trials or "-")
+        return f"{failed}/{trials}" if is_narrow else f"{trials} ({failed} failed)"
 
     def _verdict(self, part: Part) -> str:
         results = self.runner.results
         if results.findings_in(part):
             return "FAILED"
-        if not any(self._trials(part, check) for check in self.runner.checks):
+        if any(test in self.runner.obstacles for test in part.tests):
+            return "incomplete"
+        if not self._trials(part, TESTS):
             return "not run"
         if warnings := sum(warned.part == part.name for warned in results.warnings.values()):
             return counted(warnings, "warning")
-        return "nothing yet" if any(self._untried(part, check) for check in self.runner.checks) else "nothing found"
-
-    def _untried(self, part: Part, check: Check) -> list[str]:
-        tests = self.runner.planner.untried(part, check)
-        return [test for test in tests if check.name != REAL.name or test in self.runner.graded]
+        lacks_trials = any(self.runner.planner.untried(part, check) for check in self.runner.checks)
+        return "nothing yet" if lacks_trials else "nothing found"
 
     # --- points ---
 
@@ -107,13 +119,13 @@ class Screen:
     def _points(self) -> Iterator[str]:
         """Add up the points of all graded tests, also of those that only an earlier run has selected."""
         if policy := self.policy:
-            parts = dict.fromkeys(map(part_of, policy.points))
-            every = [self._estimate(policy, p, [test for test in policy.points if part_of(test) == p]) for p in parts]
+            parts = dict.fromkeys(policy.parts.values())
+            every = [self._estimate(policy, p, [t for t, part in policy.parts.items() if part == p]) for p in parts]
             points, most = sum(e.points for e in every), sum(e.most for e in every)
             yield f"estimate: {points:g} of {most:g} points, from the trials that have run"
             if not_run := [test for e in every for test in e.not_run]:
                 worth = sum(policy.points[test] for test in not_run)
-                tests = listed(_by_part(not_run, policy.points), MAX_NAMES)
+                tests = listed(_by_part(not_run, policy.parts), MAX_NAMES)
                 yield f"not run yet, and worth {worth:g} more points: {tests}"
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
@@ -133,18 +145,31 @@ class Screen:
 
     def _notes(self) -> Iterator[str]:
         runner, results = self.runner, self.runner.results
-        yield from (f"could not run {error}" for error in runner.errors[:1])
+        if file := runner.interruptions.changed_file:
+            yield f"{file.name} changed during the check, which stopped; trials that ended afterwards do not count"
+        if runner.errors:
+            yield f"could not run {runner.errors[0]}"
+        yield from self._obstacles()
         yield from self._warnings()
         yield from (f"paper: {reason}" for reason in results.unchecked)
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
         if runner.unjudged:
             yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
+        if runner.retries and not (runner.errors or self.finding):
+            yield f"started {counted(runner.retries, 'job')} again, because a process ended early or was killed"
         if runner.repaired:
             repaired = listed([_where(f) for f in runner.repaired], MAX_NAMES)
             yield f"failed before your change, and passes now: {repaired}"
         if gaps := self._gaps():
-            yield f"did not {'run' if self.is_interrupted else 'fit into the time'}: {'; '.join(gaps)}"
+            yield f"did not {'run' if runner.interruptions.has_happened else 'fit into the time'}: {'; '.join(gaps)}"
+
+    def _obstacles(self) -> Iterator[str]:
+        tests: dict[str, list[str]] = {}
+        for test, reason in self.obstacles.items():
+            tests.setdefault(reason, []).append(test)
+        for reason, names in tests.items():
+            yield f"could not check {listed(names, MAX_NAMES)}: {'it' if len(names) == 1 else 'each'} {reason}"
 
     def _warnings(self) -> Iterator[str]:
         warnings = self._selected_warnings()
@@ -164,29 +189,33 @@ class Screen:
                 break
             missing = []
             for check in self.runner.checks:
-                if untried := self._untried(part, check):
-                    missing.append(
-                        check.name + (f" ({counted(len(untried), 'test')})" * bool(self._trials(part, check)))
-                    )
+                if untried := self.runner.planner.untried(part, check):
+                    has_begun = self._trials(part, check)
+                    missing.append(f"{check.name} ({counted(len(untried), 'test')})" if has_begun else check.name)
             if missing:
                 gaps.append(part.title if self._verdict(part) == "not run" else f"{part.title} {', '.join(missing)}")
         return gaps
 
     def _next_step(self) -> list[str]:
         """Return the verdict with the purpose of the next command, and this command."""
+        again = ["pytest", *self.selection, *self.solution_options]
+        if self.runner.interruptions.changed_file:
+            return ["Your files have changed. Next, check them again:", shell.join([*again, "--check"])]
         if self.finding:
             return ["Not done. Next, repeat the failure to see its full report:", self.finding.record.repeat]
         if warnings := self._selected_warnings():
             return ["Nothing failed, but there is a warning. Next, see it again:", warnings[0].repeat]
-        again = ["pytest", *self.selection, *self.solution_options]
         if self._gaps() or self.runner.errors:
             return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, "--check"])]
+        if self.obstacles:
+            command = [*again, "--sim", "-ra"]
+            return ["Nothing failed, but some tests were not checked. Next, run them as usual:", shell.join(command)]
         done = "Done, as far as these checks can tell."
         if self.next_part:
             command = ["pytest", "-m", self.next_part, *self.solution_options, "--sim"]
             return [f"{done} Next, write part {self.next_part}:", shell.join(command)]
         if self.policy is None:
-            return [f"{done} Last, try real threads once:", shell.join([*again, "-q"])]
+            return [f"{done} Last, run all tests on real threads:", shell.join([*again, "-q"])]
         return [f"{done} To search for rarer mistakes:", shell.join([*again, "--check", "600"])]
 
 
@@ -196,11 +225,12 @@ def _where(finding: Finding) -> str:
     return f"{finding.record.test} {WAYS[finding.check]}"
 
 
-def _by_part(tests: Sequence[str], graded: Collection[str]) -> list[str]:
-    """Name a part in place of its tests if these are all of its graded tests."""
-    begun = {part_of(test) for test in graded if test not in tests} | {""}
-    return list(dict.fromkeys(test if part_of(test) in begun else part_of(test) for test in tests))
+def _by_part(tests: Sequence[str], parts: Mapping[str, str]) -> list[str]:
+    """Name a part in place of its tests if these are all of its graded tests. `parts` has the part of each one."""
+    begun = {part for test, part in parts.items() if test not in tests} | {""}
+    return list(dict.fromkeys(test if parts[test] in begun else parts[test] for test in tests))
 
 
 def _points_cell(e: Estimate) -> str:
-    return f"{'*' * bool(e.not_run or e.lacks_hunt)}{e.points:g} of {e.most:g}" if e.most else "-"
+    star = "*" if e.not_run or e.lacks_hunt else ""
+    return f"{star}{e.points:g} of {e.most:g}" if e.most else "-"

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 import shutil
 import time
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 import pytest
 
+from labrpc.harness.wording import listed
 from labrun.check import results as saved_results
-from labrun.check.checks import REAL, Part, checks_for
+from labrun.check.checks import HUNT, REAL, Part, checks_for
 from labrun.check.estimate import graded_tests, read_policy
+from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, Process
 from labrun.check.results import Results
 from labrun.check.runner import Runner
@@ -22,13 +24,16 @@ from labrun.check.screen import Screen
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import names_in_part
 from labrun.command_line.options import get_option
-from labrun.command_line.settings import FIXTURE, get_settings, terminal_width
+from labrun.command_line.settings import get_settings, terminal_width
+from labrun.cores import usable_cores
+from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.lab_files import HOME, MANIFEST
-from labrun.labs import lab_of_test
-from labrun.parts import ALL_PARTS, PARTS, part_of
-from labrun.solution.locate import Solution
+from labrun.labs import LABS, lab_of_test
+from labrun.labs.own import own_lab_around
+from labrun.labs.record import Lab
 from labrun.version import lab_version
 
+FILES_OF_TESTS = ("test_*.py", "*_test.py", "conftest.py", "lab.toml")
 SECONDS_BETWEEN_LINES = 0.25  # of progress
 ROWS_AROUND = 3  # the title, an empty line above it, and the prompt
 
@@ -41,7 +46,8 @@ class CheckSession:
         self._policy = read_policy()
         self._paths = list(config.args) if config.args_source is config.ArgsSource.ARGS else []
         self._selection = [*self._paths, *_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
-        self._cores = getattr(config.option, "numprocesses", None) or _count_cores()
+        self._cores = getattr(config.option, "numprocesses", None) or usable_cores()
+        self._addresses: dict[str, str] = {}  # of the selected tests, by their names
         self._screen: Screen | None = None
         self._shown: tuple[Part | None, float] = None, 0.0  # the part and the time of the last progress
         config.option.dist, config.option.tx = "no", []
@@ -50,69 +56,90 @@ class CheckSession:
 
     def _parts_of_handout(self) -> list[str]:
         """Return the parts that are graded, or all parts that the handout contains."""
-        contained = [part for part in ALL_PARTS if names_in_part(part)]
-        graded = set(map(part_of, self._policy.points)) if self._policy else set()
+        own = own_lab_around(self._config.rootpath)
+        labs = [own] if own else LABS
+        contained = [part.name for lab in labs for part in lab.parts if (lab.tests / part.file).exists()]
+        graded = set(self._policy.parts.values()) if self._policy else set()
         return [part for part in contained if part in graded] or contained
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
-        config, s = self._config, get_settings(self._config)
-        items = [item for item in session.items if FIXTURE in getattr(item, "fixturenames", ())]
-        if session.testsfailed or config.option.collectonly or not items:
+        if session.testsfailed:
+            raise session.Interrupted("--check has not begun, because a file of tests cannot be collected")
+        if self._config.option.collectonly or not session.items:
             return None
-        assert s.check is not None
-        parts = _parts_of(items)
-        cache, key = getattr(config, "cache", None), self._cache_key()
-        fresh = Results(self._version(items), s.seeds.first)
-        results = saved_results.load(cache, key, fresh, start_again=get_option(config, "--seed") is not None)
-        graded = graded_tests(self._policy) if self._policy else set()
-        runner = Runner(parts, checks_for(self._policy), results, graded, self._cores, self._start, self._progress)
-        self._screen = Screen(runner, self._policy, s.repeatable, self._selection, self._part_after(parts))
-        began = time.monotonic()
-        try:
-            runner.run(s.check)
-        except KeyboardInterrupt:
-            self._screen.is_interrupted = True
-        self._replace_line("")
-        results.runs, results.seconds = results.runs + 1, results.seconds + time.monotonic() - began
-        saved_results.save(cache, key, results)
+        items = [item for item in session.items if TRIAL in item.stash]
+        others = Selection.of(session.items).others
+        if not items:
+            raise pytest.UsageError(f"--check does not apply to a test that {WITHOUT_FIXTURE}: {listed(others)}")
+        self._check(items, others)
         return True
+
+    def _check(self, items: Sequence[pytest.Item], other_tests: Sequence[str]) -> None:
+        """Run the check on the lab tests `items`, and save its results."""
+        config, s = self._config, get_settings(self._config)
+        assert s.check is not None
+        parts, files = _parts_of(items), self._files(items)
+        interruptions = Interruptions(files)  # before the files are read
+        self._addresses = {item.stash[TRIAL].test: item.stash[TRIAL].address for item in items}
+        cache, key = getattr(config, "cache", None), self._cache_key()
+        fresh = Results(self._version(files), s.seeds.first, addresses=self._addresses)
+        results = saved_results.load(cache, key, fresh, start_again=get_option(config, "--seed") is not None)
+        checks, graded = checks_for(parts, self._policy), graded_tests(self._policy) if self._policy else set()
+        runner = Runner(parts, checks, results, graded, self._cores, self._start, self._progress, interruptions)
+        next_part = self._part_after(parts, items)
+        self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests)
+        began = time.monotonic()
+        with interruptions.catching_signals():
+            try:
+                runner.run(s.check)
+            finally:  # a closed terminal raises an error
+                results.runs, results.seconds = results.runs + 1, results.seconds + time.monotonic() - began
+                saved_results.save(cache, key, results)
+        self._replace_line("")
 
     def _cache_key(self) -> str:
         s = get_settings(self._config)
         files = [solution.file for solution in s.solutions.of(s.lab)]
         return f"lab/check/{zlib.crc32(str(files).encode()):08x}"
 
-    def _version(self, items: Sequence[pytest.Item]) -> str:
-        """Return a digest of everything on which the results depend: the lab, the solution and the tests."""
-        files = {file for solution in self._solutions_of(items) for file in solution.likely_files()}
-        files |= {file for folder in {item.path.parent for item in items} for file in folder.glob("test_*.py")}
+    def _files(self, items: Sequence[pytest.Item]) -> set[Path]:
+        """Return the files on which the results depend, apart from the lab's: the solution and the tests."""
+        solutions = get_settings(self._config).solutions
+        labs = {_lab_of(item) for item in items}
+        files = {file for lab in labs for solution in solutions.of(lab) for file in solution.likely_files()}
+        for folder in {item.path.parent for item in items}:
+            files.update(file for pattern in FILES_OF_TESTS for file in folder.glob(pattern))
+        return files | {item.path for item in items}
+
+    def _version(self, files: Iterable[Path]) -> str:
+        """Return a digest of these files, the lab and the way of grading."""
         digest = hashlib.sha256(f"{lab_version()} {self._policy and self._policy.mode}".encode())
         for file in sorted(files):
             with contextlib.suppress(OSError):  # the first trial reports it
                 digest.update(hashlib.sha256(file.read_bytes()).digest())
         return digest.hexdigest()
 
-    def _solutions_of(self, items: Sequence[pytest.Item]) -> set[Solution]:
-        labs = {lab_of_test(item.path, _name(item), [_marked_part(item)]) for item in items}
-        return {solution for lab in labs for solution in get_settings(self._config).solutions.of(lab)}
-
-    def _part_after(self, parts: Sequence[Part]) -> str:
-        """Return the part of lab 2 that follows the selected ones, if the student has its tests and needs it."""
-        last = max(part.name for part in parts)
+    def _part_after(self, parts: Sequence[Part], items: Sequence[pytest.Item]) -> str:
+        """Return the part that follows the selected ones in their lab, if the student has its tests and needs it."""
+        last = next((part.name for part in reversed(parts) if part.name), "")
+        names = [part.name for part in _lab_of(next(i for i in items if i.stash[TRIAL].part == last)).parts]
+        later = names[names.index(last) + 1 :] if last in names else []
         wanted = self._parts_of_handout()
-        return next((part for part in PARTS if last and part > last and part in wanted), "")
+        return next((part for part in later if part in wanted), "")
 
     def _start(self, job: Job) -> Process:
         config, s = self._config, get_settings(self._config)
         arguments = [*self._paths, "-q", "--tb=short", f"--rootdir={config.rootpath}", *_words("-c", config.inipath)]
+        if job.check != HUNT:  # the job collects the same files, and then selects its trials
+            arguments += [*_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
         arguments += [f"{name}={value}" for name, value in zip(s.repeatable[::2], s.repeatable[1::2], strict=True)]
         for setting in [*(config.option.override_ini or ()), "addopts="]:
             arguments += ["-o", setting]
         if not hasattr(config, "cache"):
             arguments += ["-p", "no:cacheprovider"]
-        has_real_threads = self._policy is not None and self._policy.mode == "real"
-        return Process(job, arguments, can_wait=has_real_threads and job.check.name != REAL.name)
+        grades_real_threads = self._policy is not None and self._policy.mode == "real"
+        return Process(job, arguments, self._addresses, can_wait=grades_real_threads and job.check.name != REAL.name)
 
     # --- output ---
 
@@ -143,9 +170,9 @@ class CheckSession:
             return
         if screen.finding:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        elif screen.is_interrupted:
+        elif screen.runner.interruptions.has_happened:
             session.exitstatus = pytest.ExitCode.INTERRUPTED
-        elif screen.runner.errors:
+        elif screen.runner.errors or screen.obstacles:
             session.exitstatus = pytest.ExitCode.INTERNAL_ERROR
         if reporter := self._config.pluginmanager.getplugin("terminalreporter"):
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
@@ -158,30 +185,37 @@ class CheckSession:
 
 
 def _parts_of(items: Sequence[pytest.Item]) -> list[Part]:
-    """Group lab tests by their parts, in the lab's order. Only a part with all of the lab's tests is hunted."""
-    parts = []
-    for name in [*ALL_PARTS, ""]:
-        own = [item for item in items if _marked_part(item) == name]
-        tests = tuple(dict.fromkeys(map(_name, own)))
-        scenarios = frozenset(_name(item) for item in own if item.get_closest_marker("hunt"))
-        if tests:
-            of_lab = set(names_in_part(name)) if name else set()
-            parts.append(Part(name, tests, scenarios, is_hunted=bool(of_lab) and of_lab <= set(tests)))
-    return parts
+    """Group lab tests by their parts, in the order of their labs. Tests without a part come last."""
+    by_part: dict[str, list[pytest.Item]] = {}
+    for item in items:
+        by_part.setdefault(item.stash[TRIAL].part, []).append(item)
+    labs = [*LABS, *(_lab_of(own[0]) for own in by_part.values())]
+    order = dict.fromkeys([*(part.name for lab in labs for part in lab.parts), ""])
+    return [_part(name, by_part[name]) for name in order if name in by_part]
 
 
-def _marked_part(item: pytest.Item) -> str:
-    return next((marker.name for marker in item.iter_markers() if marker.name in ALL_PARTS), "")
+def _part(name: str, items: Sequence[pytest.Item]) -> Part:
+    lab = _lab_of(items[0])
+    tests = tuple(dict.fromkeys(item.stash[TRIAL].test for item in items))
+    described = lab.part(name)
+    has_hunt = lab.hunts is not None and name in lab.hunts.load()
+    of_lab = set(names_in_part(name)) if has_hunt else set()
+    return Part(
+        name,
+        tests,
+        scenarios=frozenset(item.stash[TRIAL].test for item in items if item.get_closest_marker("hunt")),
+        has_hunt=has_hunt,
+        is_whole=bool(of_lab) and of_lab <= set(tests),
+        has_rules=lab.extended_rules is not None,
+        extended_rules=lab.extended_rules.load() if lab.extended_rules else frozenset(),
+        weight=described.weight if described else Part.weight,
+    )
 
 
-def _name(item: pytest.Item) -> str:
-    return getattr(item, "originalname", item.name)
+def _lab_of(item: pytest.Item) -> Lab:
+    trial = item.stash[TRIAL]
+    return lab_of_test(item.path, trial.function, [trial.part])
 
 
 def _words(option: str, value: object) -> list[str]:
     return [option, str(value)] if value else []
-
-
-def _count_cores() -> int:
-    allowed: Callable[[int], set[int]] | None = getattr(os, "sched_getaffinity", None)  # only Linux has it
-    return len(allowed(0)) if allowed else os.cpu_count() or 1

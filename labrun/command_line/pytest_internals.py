@@ -12,6 +12,7 @@ import pytest
 from _pytest.assertion.rewrite import rewrite_asserts
 from _pytest.compat import getfuncargnames
 from _pytest.mark import expression
+from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 
 # --- options -------------------------------------------------------------------------------------------------------
 
@@ -65,6 +66,17 @@ def requested_fixtures(function: Callable[..., object]) -> Sequence[str]:
 def fixture_arguments(item: pytest.Function) -> dict[str, Any]:
     """The arguments with which pytest would call a test function."""
     return {name: item.funcargs[name] for name in item._fixtureinfo.argnames}
+
+
+def reason_to_skip(item: pytest.Item) -> str | None:
+    """The reason of the marker `skip` or `skipif` that applies to a test, or None."""
+    skip = evaluate_skip_marks(item)
+    return skip.reason if skip else None
+
+
+def expects_failure(item: pytest.Item) -> bool:
+    """Whether a marker `xfail` applies to a test."""
+    return evaluate_xfail_marks(item) is not None
 
 
 def fixture_module(user: pytest.Collector | pytest.Metafunc | pytest.Function, name: str) -> str | None:

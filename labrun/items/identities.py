@@ -19,6 +19,7 @@ TRIAL = pytest.StashKey[TrialId]()
 """The key under which an item keeps its identity. An item without it is no trial of the lab."""
 
 FIXTURE_MODULE = "labrun.plugin"
+WITHOUT_FIXTURE = f"does not use the fixture {FIXTURE}"  # why a test is no lab test
 _CHANNEL = "lab_selection"  # a key in the `workerinput` of xdist
 
 

@@ -6,12 +6,13 @@ A lab has two places: its package for students, and its folder here. All other c
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from labrun.labs import lab2, lab3
 from labrun.labs.own import own_lab_around
 from labrun.labs.record import Lab
+from labrun.trial_id import function_in
 
 LABS = (lab2.LAB, lab3.LAB)
 """The labs of this project. A lab comes after those on which it builds."""
@@ -31,6 +32,11 @@ def lab_of_part(part: str) -> Lab:
 def part_in_name(test: str) -> str:
     """Return the part of this project's labs with which a test's name ends, or ""."""
     return next((part for part in PARTS if test.endswith(part)), "")
+
+
+def with_parts(tests: Iterable[str], stored: Mapping[str, str]) -> dict[str, str]:
+    """Return the part of each test by its name. Earlier releases stored no parts, because the names ended in them."""
+    return {test: stored[test] if test in stored else part_in_name(test) for test in tests}
 
 
 def part_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> str:
@@ -57,10 +63,11 @@ def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
     return lab
 
 
-def lab_of_name(test: str, files: Iterable[Path]) -> Lab:
-    """Return the lab of a test function that is one of the lab's own, or is defined in one of `files`."""
-    file = next((file for file in files if f"def {test}(".encode() in file.read_bytes()), None)
-    return lab_of_test(file, test) if file else lab_of_part(part_in_name(test))
+def lab_of_name(test: str, files: Iterable[Path], part: str = "") -> Lab:
+    """Return the lab of a test, by its name. It is one of the lab's own, or is defined in one of `files`."""
+    function = function_in(test)
+    file = next((file for file in files if f"def {function}(".encode() in file.read_bytes()), None)
+    return lab_of_test(file, function, [part]) if file else lab_of_part(part or part_in_name(function))
 
 
 def uses_harness_of(lab: Lab, file: Path) -> bool:

@@ -114,6 +114,7 @@ class Lab:
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
     hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
+    extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
 
     @property
     def subject(self) -> Piece:

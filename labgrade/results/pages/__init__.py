@@ -100,7 +100,7 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
     trials = f"{counted(grading.all_trials, 'trial')} of each test in {MODES[grading.mode]}"
     return render(
         "class.html",
-        title=f"Raft lab, {parts_in_words(tests)}",
+        title=f"Raft lab, {parts_in_words(t.part for t in grades[0].tests)}",
         about=[f"{counted(len(grades), 'submission')}; {trials}{lab}"],
         is_named=agenda is not None,
         agenda=agenda,

@@ -4,24 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from labrun.check import results as saved_results
 from labrun.check import runner as runner_module
-from labrun.check.checks import HUNT, ISOLATED, RACE, TESTS, Part, checks_for
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Part, checks_for
 from labrun.check.estimate import estimate, graded_tests
-from labrun.check.jobs import Job
-from labrun.check.results import Outcome, Results
+from labrun.check.interruptions import Interruptions
+from labrun.check.jobs import EarlyEnd, Job
+from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
 from labrun.record import Record
 from labrun.scoring import Policy, Scoring
+from labrun.trial_id import Key
+from labrun.worker.exchange import Outcome, Skip
 
-PARTS = [Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ")) for name in ("2A", "2B", "2C")]
+EXTENDED = frozenset({"applies again", "constant election timeout"})
+PARTS = [
+    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=weight)
+    for name, weight in {"2A": 1, "2B": 2, "2C": 3}.items()
+]
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
-POLICY = Policy("sim", "warn", Scoring(20), POINTS)
+POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
 
 Verdict = Callable[[str, str, int], dict[str, Any] | None]
 """The fields in which a trial's record differs from a pass, by its check, test and seed. None skips the test."""
@@ -29,7 +37,9 @@ Verdict = Callable[[str, str, int], dict[str, Any] | None]
 
 def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
     fields = {"outcome": "failed" if fields.get("cause") else "passed", "message": "it broke", "elapsed": 0.5} | fields
-    return Record(nodeid=test, test=test, trial=0, seed=seed, mode="virtual", repeat=f"pytest {test} {seed}", **fields)
+    return Record(
+        nodeid=test, test=test, trial=seed, seed=seed, mode="virtual", repeat=f"pytest {test} {seed}", **fields
+    )
 
 
 @dataclass
@@ -41,6 +51,8 @@ class Machine:
     policy: Policy | None = None
     can_isolate: bool = True
     ctrl_c_at: float = float("inf")
+    meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
+    interruptions: Interruptions = field(default_factory=Interruptions)
     now: float = 0.0
     jobs: list[Job] = field(default_factory=list)
     open: list[FakeProcess] = field(default_factory=list)
@@ -52,18 +64,19 @@ class Machine:
     def sleep(self, seconds: float) -> None:
         self.now += 0.25
         if self.now > self.ctrl_c_at:
-            raise KeyboardInterrupt
+            self.interruptions.signal = "Ctrl-C"
+        self.meanwhile(self)
 
     def start(self, job: Job) -> Any:
         self.jobs.append(job)
         self.open.append(FakeProcess(job, self))
-        self.most_open = max(self.most_open, len(self.open))
+        self.most_open = max(self.most_open, sum(process.job.check.name != "real" for process in self.open))
         return self.open[-1]
 
     def check(self, seconds: float = 120) -> Screen:
-        checks = checks_for(self.policy, can_isolate=self.can_isolate)
+        checks = checks_for(PARTS, self.policy, can_isolate=self.can_isolate)
         graded = graded_tests(self.policy) if self.policy else ()
-        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda part, left: None)
+        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda part, left: None, self.interruptions)
         self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner_module, "time", self)
@@ -77,31 +90,34 @@ class Machine:
 class FakeProcess:
     def __init__(self, job: Job, machine: Machine) -> None:
         self.job, self.machine = job, machine
-        self.waiting = [test for test, _ in job.trials]
+        self.waiting = list(job.trials)
         self.end = machine.now + 1
         self.outcomes = []
-        for test, seed in job.trials:
-            fields = machine.verdict(job.check.name, test, seed)
-            if fields is not None:
-                record = record_of(test, seed, **({"elapsed": job.seconds} if job.check == HUNT else {}) | fields)
+        self.is_killed = False
+        for key in job.trials:
+            fields = machine.verdict(job.check.name, *key)
+            if fields is None:
+                self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
+            else:
+                record = record_of(*key, **({"elapsed": job.seconds} if job.check == HUNT else {}) | fields)
                 self.end += record.elapsed
-                self.outcomes.append((self.end, Outcome(record, scenarios=50 * (job.check == HUNT))))
+                self.outcomes.append((self.end, Outcome(record, scenarios=50 if job.check == HUNT else 0)))
+
+    def kill(self) -> None:
+        self.is_killed, self.outcomes = True, []
 
     def has_ended(self) -> bool:
-        return self.machine.now >= self.end
+        return self.is_killed or self.machine.now >= self.end
 
-    def new_outcomes(self) -> list[Outcome]:
+    def new_outcomes(self) -> list[Outcome | Skip]:
         due = [outcome for at, outcome in self.outcomes if at <= self.machine.now]
         del self.outcomes[: len(due)]
         for outcome in due:
-            self.waiting.remove(outcome.record.test)
+            self.waiting.remove(outcome.key)
         return due
 
-    def crash(self) -> None:
-        return None
-
-    def error(self) -> str:
-        return ""
+    def early_end(self) -> EarlyEnd:
+        return EarlyEnd("its process got SIGKILL", None)
 
     def close(self) -> None:
         self.machine.open.remove(self)
@@ -127,8 +143,9 @@ def test_correct_solution_gets_every_check_in_every_part_within_the_time() -> No
     assert text.count("nothing found") == 3
     assert text.endswith("Next, write part 2D:\npytest -m 2D --raft my.py --sim")
     assert len(set(machine.trials())) == len(machine.trials())
-    assert [job.part.name for job in machine.jobs] == sorted(job.part.name for job in machine.jobs)
-    assert list(dict.fromkeys(job.check.name for job in machine.jobs)) == ["tests", "hunt", "race", "isolated"]
+    virtual = [job for job in machine.jobs if job.check != REAL]
+    assert [job.part.name for job in virtual] == sorted(job.part.name for job in virtual)
+    assert list(dict.fromkeys(job.check.name for job in virtual)) == ["tests", "hunt", "race", "isolated"]
 
 
 def test_trial_that_cannot_end_in_time_is_not_started_and_is_named() -> None:
@@ -148,16 +165,96 @@ def test_trial_that_never_ends_is_stopped() -> None:
 
 def test_skipped_test_is_tried_once_and_does_not_hold_up_the_next_part() -> None:
     machine = Machine(lambda check, test, seed: None if test == "TestY2A" else {})
-    assert text_of(machine.check()).count("nothing found") == 3
+    text = text_of(machine.check())
+    assert (text.count("incomplete"), text.count("nothing found"), "Done" in text) == (1, 2, False)
+    assert "could not check TestY2A: it is skipped: not today" in text
     assert [trial for trial in machine.trials() if "TestY2A" in trial] == [("tests", "TestY2A", 1)]
 
 
 def test_ctrl_c_ends_all_jobs_and_keeps_their_results() -> None:
     machine = Machine(ctrl_c_at=10)
-    with pytest.raises(KeyboardInterrupt):
-        machine.check()
+    assert machine.check().title.endswith("until Ctrl-C")
+    assert machine.now < 11
     assert machine.open == []
-    assert machine.results.tally(TESTS, "TestX2A").trials
+    assert machine.results.trials(TESTS, "TestX2A")
+
+
+# --- real threads ---
+
+
+def test_each_part_gets_real_threads_at_once_and_further_tests_one_at_a_time() -> None:
+    machine = Machine(lambda check, test, seed: {"elapsed": 4} if check == "real" else {})
+    assert "Done" in text_of(machine.check())
+    real = [test for check, test, _ in machine.trials() if check == "real"]
+    assert real[:3] == ["TestX2A", "TestX2B", "TestX2C"]
+    assert sorted(real) == sorted(POINTS)
+
+
+def test_failure_on_real_threads_is_a_finding_without_a_policy() -> None:
+    assert "first finding: TestX2B on real threads" in text_of(Machine(fails("real", "TestX2B")).check())
+
+
+@pytest.mark.parametrize("trouble", [{"cause": "load"}, {"elapsed": 1e6}], ids=["busy", "endless"])
+def test_part_without_a_verdict_on_real_threads_is_not_done(trouble: dict[str, Any]) -> None:
+    screen = Machine(lambda check, test, seed: trouble if check == "real" and "2B" in test else {}).check()
+    assert screen.finding is None
+    assert "did not fit into the time: 2B real\nNothing failed so far" in text_of(screen)
+
+
+def test_failure_on_real_threads_costs_no_points_if_the_grader_uses_virtual_time() -> None:
+    assert "cost no points" in text_of(Machine(fails("real", "TestX2A"), policy=POLICY).check())
+
+
+def test_lab_without_hunts_and_rules_gets_neither() -> None:
+    part = Part("A", ("test_one",), has_hunt=False, has_rules=False)
+    assert [check.name for check in checks_for([part], None, can_isolate=True)] == ["tests", "race", "isolated", "real"]
+    assert Job(part, TESTS, (Key("test_one", 7),), 1.0).options == ["--sim", "--trials=1", "--seed=7"]
+
+
+# --- trouble that is not the solution's fault ---
+
+
+def test_killed_job_runs_again() -> None:
+    machine = Machine(meanwhile=lambda machine: machine.open[0].kill() if machine.now == 0.5 else None)
+    text = text_of(machine.check())
+    (retry,) = [job for job in machine.jobs if job.is_retry]
+    assert retry.trials == machine.jobs[0].trials
+    assert "started 1 job again" in text
+    assert "Done" in text
+
+
+def test_job_that_is_killed_twice_is_reported_and_leaves_no_finding() -> None:
+    def kill_race_detector(machine: Machine) -> None:
+        for process in machine.open:
+            if process.job.check == RACE:
+                process.kill()
+
+    machine = Machine(meanwhile=kill_race_detector)
+    text = text_of(machine.check())
+    assert "could not run 2A, race: its process got SIGKILL" in text
+    assert (machine.results.findings, "Done" in text) == ([], False)
+
+
+@pytest.mark.parametrize(("times", "is_finding"), [(1, False), (2, True)])
+def test_ended_server_process_is_a_finding_only_if_it_ends_again(times: int, is_finding: bool) -> None:
+    endings = [{"cause": "exit"}] * times
+    unlucky = ("isolated", "TestX2A", 1)
+    screen = Machine(lambda *trial: endings.pop() if endings and trial == unlucky else {}).check()
+    assert (endings, screen.finding is not None) == ([], is_finding)
+
+
+def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -> None:
+    file = tmp_path / "my.py"
+    file.write_text("correct")
+    machine = Machine(
+        lambda check, test, seed: {"cause": "import"},
+        interruptions=Interruptions([file]),
+        meanwhile=lambda machine: file.write_text("half typed") if machine.now == 1.5 else None,
+    )
+    text = text_of(machine.check())
+    assert (machine.now, machine.open, machine.results.findings) == (1.5, [], [])
+    assert "my.py changed during the check" in text
+    assert text.endswith("check them again:\npytest --raft my.py --check")
 
 
 # --- findings ---
@@ -235,7 +332,7 @@ def test_unchanged_solution_continues_with_new_seeds_and_adds_up() -> None:
     second = Machine(results=reloaded(first.results, "version"))
     second.check(30)
     assert set(first.trials()).isdisjoint(second.trials())
-    assert second.results.tally(TESTS, "TestX2A").trials > first.results.tally(TESTS, "TestX2A").trials
+    assert second.results.trials(TESTS, "TestX2A") > first.results.trials(TESTS, "TestX2A")
     assert reloaded(first.results, "version", start_again=True).tallies == {}
 
 
@@ -259,6 +356,13 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
         not is_repaired,
         is_repaired,
     )
+
+
+def test_results_are_not_kept_for_another_test_of_the_same_name() -> None:
+    cache: Any = Cache()
+    saved_results.save(cache, "key", Results("version", 1, addresses={"test_x": "test_a.py::test_x"}))
+    fresh = Results("version", 1, addresses={"test_x": "test_b.py::test_x"})
+    assert saved_results.load(cache, "key", fresh, start_again=False) is fresh
 
 
 def test_damaged_cache_is_ignored() -> None:
@@ -320,7 +424,7 @@ def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool)
 )
 def test_finding_costs_what_the_policy_says(check: Any, cause: str, changes: dict[str, Any], points: float) -> None:
     results = Results("version", 1)
-    for _ in range(3):
-        results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A")))
+    for seed in range(2, 5):
+        results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A", seed)))
     results.add(PARTS[0], check, Outcome(record_of("TestHunt2A" if check == HUNT else "TestX2A", cause=cause)))
     assert estimate(replace(POLICY, **changes), results, "2A", ["TestX2A"]).points == points

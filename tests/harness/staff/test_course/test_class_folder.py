@@ -32,7 +32,7 @@ def graded(paths: list[Path], out: Path) -> list[Submission]:
     """Examine submissions and store them in a grades folder, without running trials."""
     found, _ = read_class(list(map(str, paths)), out)
     grades = GradesFolder(out)
-    grades.begin(found, Grading(), ["TestX2A"])
+    grades.begin(found, Grading(), {"TestX2A": "2A"})
     grades.close()
     return found
 

@@ -274,7 +274,7 @@ def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch:
     [
         ("pytestmark", "unused", "test_mine.py has no test of part 2A: it needs functions Test...2A(make_config)"),
         ('"2A")', '"2B")', 'For another part, set `parts`, such as "2A or 2B"'),
-        ("TestMine2A", "test_mine", "the test test_mine would not be graded: give it a name such as TestMine2A"),
+        ("TestMine2A(make_config)", "test_mine()", "test_mine cannot be graded, because it does not use the fixture"),
     ],
 )
 def test_custom_test_that_cannot_be_graded_is_rejected(
@@ -288,7 +288,9 @@ def test_custom_test_that_cannot_be_graded_is_rejected(
 
 
 def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(batch, "collect", lambda grading: [test for test in collect(grading) if "Mine" in test])
+    monkeypatch.setattr(
+        batch, "collect", lambda grading: {test: part for test, part in collect(grading).items() if "Mine" in test}
+    )
     method = "class TestCourse:\n    def TestMine2A(self, make_config):\n        make_config(1).cleanup()\n"
     (tmp_path / "test_mine.py").write_text(f"import pytest\npytestmark = getattr(pytest.mark, '2A')\n{method}")
     (tmp_path / "ann.py").write_text(GOOD)

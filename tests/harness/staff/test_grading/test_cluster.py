@@ -19,7 +19,7 @@ from labgrade.running.block_runner import Runner
 from labgrade.running.launch import Processes
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Key
+from labrun.trial_id import Key
 from staff.support.sandboxed import needs_sandbox
 from staff.test_grading.test_grade_command import HOSTILE, grades_of
 from staff.test_grading.test_repeated_grading import BAD, GOOD

@@ -114,7 +114,7 @@ def test_policy_may_have_a_bom_but_must_be_utf_8(tmp_path: Path) -> None:
 
 def test_grading_rules_are_explained_to_students() -> None:
     grading = Grading(mode="race", trials=50, warning_cost=0.07, late_penalty=0.125, points={"TestReElection2A": 20})
-    said = in_words(grading, ["TestInitialElection2A", "TestReElection2A"])
+    said = in_words(grading, {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
     for part in (
         "has 50 trials in virtual time with the race detector (`--race`), with each server in a process of its own",
         "has its points if all of its trials pass, and no points if one fails.",
@@ -135,7 +135,7 @@ def test_grading_rules_are_explained_to_students() -> None:
     ],
 )
 def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
-    assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}")))) == selected
+    assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}"))).values()) == selected
 
 
 @pytest.mark.release
@@ -226,7 +226,7 @@ def test_real_time_trials_of_one_submission_run_in_parallel(
 ) -> None:
     graded = {name: Graded(Submission(tmp_path, name), tmp_path) for name in map(str, range(submissions))}
     grading = Grading(trials=1, mode="real", sandbox="none")
-    run = Batch(GradedClass(tmp_path, grading, ["TestX2A", "TestY2A"], graded), list(graded))
+    run = Batch(GradedClass(tmp_path, grading, {"TestX2A": "2A", "TestY2A": "2A"}, graded), list(graded))
     assert [len(block.trials) for block in run._blocks("trials")] == blocks
 
 

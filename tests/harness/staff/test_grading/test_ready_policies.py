@@ -30,7 +30,7 @@ def read_ready(part: str) -> Grading:
 @pytest.mark.parametrize("part", PARTS)
 def test_ready_policy_selects_all_tests_of_its_part_and_no_others(part: str) -> None:
     defined = re.findall(r"^def (Test\w+)", (TESTS / PARTS[part].file).read_text(), re.MULTILINE)
-    assert collect(read_ready(part)) == defined
+    assert list(collect(read_ready(part))) == defined
 
 
 @pytest.mark.parametrize("part", PARTS)

@@ -21,7 +21,9 @@ from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.running import batch, block_runner
 from labgrade.submissions import submission as submissions
-from labgrade.worker.run_folder import Key, Plan, Run, Task
+from labgrade.worker.run_folder import Plan, Run
+from labrun.trial_id import Key
+from labrun.worker.exchange import Task
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
 from staff.test_grading.test_grade_command import SITTING, grades_of
@@ -304,7 +306,7 @@ def test_interrupted_grading_of_odd_files_gives_same_grades(course: Course, monk
 
     def stop(self: batch.Batch, engine: batch.Engine, progress: Callable[[], None], *how: Any) -> None:
         def stop_soon() -> None:
-            if sum(len(g.tally["trials"]) > 0 for g in self.graded) >= 4:
+            if sum(g.tally["trials"].count_all().known > 0 for g in self.graded) >= 4:
                 interrupted.update(self.current)
                 raise KeyboardInterrupt
 

@@ -16,6 +16,7 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.check.checks import HUNT, Part
 from labrun.check.jobs import Job, Process
+from labrun.trial_id import Key
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
@@ -62,8 +63,8 @@ def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> No
 @pytest.mark.parametrize(
     ("body", "message"),
     [
-        ("(make_config):\n    os.kill(os.getpid(), 9)\n    make_config(1)", "the process ended while the test ran*"),
-        ("(make_config, missing):\n    make_config(1)", "*test_quick.py*"),
+        ("(make_config):\n    os.abort()\n    make_config(1)", "the process ended while the test ran*"),
+        ("(make_config, missing):\n    make_config(1)", "fixture 'missing' not found"),
     ],
     ids=["crash", "fixture"],
 )
@@ -74,7 +75,7 @@ def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) 
 
 
 def ended(job: Job, *arguments: str) -> Process:
-    process = Process(job, ["-p", "no:cacheprovider", *arguments], can_wait=False)
+    process = Process(job, ["-p", "no:cacheprovider", *arguments], {}, can_wait=False)
     while not process.has_ended():
         time.sleep(0.01)
     return process
@@ -82,17 +83,17 @@ def ended(job: Job, *arguments: str) -> Process:
 
 @pytest.mark.release
 def test_job_of_a_hunt_counts_its_scenarios() -> None:
-    job = Job(Part("2A", ()), HUNT, (("TestHunt2A", 7),), 0.0, is_repetition=True)
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 0.0, is_repetition=True)
     with closing(ended(job)) as process:
         (outcome,) = process.new_outcomes()
-        assert (outcome.record.seed, outcome.record.passed, outcome.scenarios, process.error()) == (7, True, 1, "")
+        assert (outcome.record.seed, outcome.record.passed, outcome.scenarios, process.waiting) == (7, True, 1, [])
 
 
 @pytest.mark.release
 def test_job_that_cannot_start_says_why() -> None:
-    with closing(ended(Job(Part("2A", ()), HUNT, (("TestHunt2A", 7),), 1.0), "--raft=missing.py")) as process:
-        assert (process.new_outcomes(), process.crash()) == ([], None)
-        assert "missing.py" in process.error()
+    with closing(ended(Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0), "--raft=missing.py")) as process:
+        assert (process.new_outcomes(), process.early_end().crash) == ([], None)
+        assert "missing.py" in process.early_end().description
 
 
 @pytest.mark.release

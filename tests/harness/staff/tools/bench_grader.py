@@ -27,10 +27,10 @@ from labgrade import __main__
 from labgrade.running import batch
 from labgrade.sandbox.kinds import Sandbox
 from labgrade.sandbox.process import Process
-from labgrade.worker.run_folder import Run
 from labrun import HOME
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
+from labrun.worker.exchange import OPTION, Task
 
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
 WHOLE = Path(__file__).parents[1] / "solutions" / "styles" / "ticker.py"
@@ -41,10 +41,10 @@ really_start = Sandbox.start
 def start(sandbox: Sandbox, target: str, arguments: Sequence[str] = (), **options: Any) -> Process:
     """Replaces Sandbox.start: write the records of passed trials, and start a process that ends at once."""
     if target == "pytest:main":
-        box = next(Path(word.partition("=")[2]) for word in arguments if word.startswith("--grading="))
+        box = next(Path(word.partition("=")[2]) for word in arguments if word.startswith(f"{OPTION}="))
         os.mkdir(f"{box}/report")
         with open(f"{box}/report/{RECORDS}", "wb") as file:
-            file.writelines(passed(*key) for key in Run.task(box).todo)
+            file.writelines(passed(*key) for key in Task.read(box).todo)
     return really_start(sandbox, "sys:exit", **options)
 
 

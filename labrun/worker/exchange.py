@@ -1,0 +1,87 @@
+"""The files through which a worker and the process that has started it exchange data. They lie in one folder.
+
+task.json        Task: written before the worker starts
+current          the Record that stands for the running trial if the worker ends during it
+outcomes.jsonl   one line for each trial that has ended, an Outcome or a Skip
+listing.json     Listing: written in place of running trials, with --collect-only
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labrun.record import Record
+from labrun.trial_id import Key, TrialId
+
+TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
+OPTION = "--lab-job"
+
+
+@dataclass(frozen=True)
+class Task:
+    """The instructions for a worker."""
+
+    todo: list[Key]  # in the order in which they run
+    called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
+    servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
+
+    def write(self, folder: Path) -> None:
+        (folder / TASK).write_bytes(msgspec.json.encode(self))
+
+    @classmethod
+    def read(cls, folder: Path) -> Task:
+        return msgspec.json.decode((folder / TASK).read_bytes(), type=cls)
+
+
+def worker_arguments(folder: Path) -> list[str]:
+    """Return the arguments that make pytest a worker."""
+    return ["-p", "labrun.worker.plugin", f"{OPTION}={folder}"]
+
+
+class Outcome(msgspec.Struct, frozen=True, tag=True):
+    """A trial or a hunt that has ended. The records of a worker with --report are only in its report."""
+
+    record: Record  # it names its test as the task does
+    text: str = ""  # the whole message of a failure
+    warnings: tuple[str, ...] = ()  # that are not in the record
+    scenarios: int = 0  # of a hunt
+
+    @property
+    def key(self) -> Key:
+        return self.record.key
+
+
+class Skip(msgspec.Struct, frozen=True, tag=True):
+    """A trial of the task that has no verdict."""
+
+    key: Key
+    reason: str  # continues a sentence that begins with the test: "is skipped: ..."
+
+
+def decode_line(line: bytes) -> Outcome | Skip:
+    """Decode a line of OUTCOMES. Raises msgspec.MsgspecError."""
+    ending: Outcome | Skip = _decoder.decode(line)
+    return ending
+
+
+_decoder = msgspec.json.Decoder(Outcome | Skip)
+
+
+@dataclass(frozen=True)
+class Listing:
+    """The tests that a command line selects."""
+
+    tests: list[TrialId] = field(default_factory=list)  # in pytest's order
+    obstacles: dict[str, str] = field(default_factory=dict)  # by name: why a test cannot be graded, like Skip.reason
+    deselected: list[str] = field(default_factory=list)  # the names that the other collected tests can have
+
+    def write(self, folder: Path) -> None:
+        (folder / LISTING).write_bytes(msgspec.json.encode(self))
+
+    @classmethod
+    def read(cls, folder: Path) -> Listing:
+        return msgspec.json.decode((folder / LISTING).read_bytes(), type=cls)

@@ -1,0 +1,148 @@
+"""The pytest plugin of a worker: run the trials of its task, note which one is running, and write their outcomes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Generator, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrpc.harness.wording import shown
+from labrun.command_line import pytest_internals
+from labrun.command_line.repeat_command import name_solution
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import get_settings, report_folder
+from labrun.items import RUNNER
+from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
+from labrun.items.substitute_record import substitute_record
+from labrun.record import to_line
+from labrun.trial_id import Key
+from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, Listing, Outcome, Skip, Task
+
+EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(OPTION, type=Path, metavar="FOLDER", help="(used by --check and the grader)")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_configure(config: pytest.Config) -> None:
+    folder = config.getoption(OPTION)
+    config.pluginmanager.register(_Lister(folder) if config.option.collectonly else _Worker(config, folder))
+
+
+class _Lister:
+    """Writes the Listing."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._listing = Listing()
+
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        for item in items:
+            if isinstance(item, pytest.Function) and has_lab_fixture(item):
+                self._listing.deselected.extend(trial_of(item).possible_names)
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        for item in session.items:
+            if TRIAL not in item.stash:
+                self._listing.obstacles[item.name] = WITHOUT_FIXTURE
+                continue
+            self._listing.tests.append(item.stash[TRIAL])
+            if obstacle := _obstacle_to_grading(item):
+                self._listing.obstacles[item.stash[TRIAL].test] = obstacle
+        self._listing.write(self._folder)
+
+
+def _obstacle_to_grading(item: pytest.Item) -> str:
+    if (reason := pytest_internals.reason_to_skip(item)) is not None:
+        return f"is skipped: {reason}"
+    if pytest_internals.expects_failure(item):
+        return EXPECTS_FAILURE
+    if item.get_closest_marker("hunt"):
+        return "is a scenario with @pytest.mark.hunt, which cannot run with isolated servers"
+    return ""
+
+
+class _Worker:
+    """Runs the Task."""
+
+    def __init__(self, config: pytest.Config, folder: Path) -> None:
+        self._folder = folder
+        self._task = Task.read(folder)
+        self._has_report = report_folder(config) is not None
+        self._keys: dict[pytest.Item, Key] = {}
+        self._warnings: list[str] = []  # of the running trial
+        self._ending: Outcome | Skip | None = None
+        only: dict[str, list[int]] = {}
+        for test, trial in self._task.todo:
+            only.setdefault(test, []).append(trial)
+        s = get_settings(config)
+        s.seeds = Seeds(s.seeds.first, only)
+        if self._task.called:
+            name_solution(config, self._task.called)
+
+    def _write(self, ending: Outcome | Skip) -> None:
+        with (self._folder / OUTCOMES).open("ab") as file:
+            file.write(msgspec.json.encode(ending) + b"\n")
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
+        """Keep only the task's trials, in the task's order."""
+        yield
+        places = {key: place for place, key in enumerate(self._task.todo)}
+        for item in items:
+            if trial := item.stash.get(TRIAL, None):
+                self._keys[item] = trial.key if trial.key in places else Key(trial.address, trial.trial)
+        items[:] = sorted(self._keys, key=lambda item: places[self._keys[item]])
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> None:
+        if not session.testsfailed:  # pytest reports an error in the collection itself
+            for key in sorted(set(self._task.todo) - set(self._keys.values())):
+                self._write(Skip(key, "was not collected again: are its parameters the same in every run?"))
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Write the outcome after all other plugins, when pytest has passed on the trial's warnings."""
+        self._warnings, self._ending = [], None
+        self._begin(item)
+        result = yield
+        self._end()
+        return result
+
+    def _begin(self, item: pytest.Item) -> None:
+        record = substitute_record(item.config, item.nodeid, item.stash[TRIAL]).changed(test=self._keys[item].test)
+        new = self._folder / f"{CURRENT}.{os.getpid()}"
+        new.write_bytes(to_line(record))
+        new.replace(self._folder / CURRENT)  # atomic, because processes that the solution forked may write it, too
+
+    def _end(self) -> None:
+        if isinstance(self._ending, Skip):
+            self._write(self._ending)
+        elif self._ending and not self._has_report:
+            self._write(msgspec.structs.replace(self._ending, warnings=tuple(self._warnings)))
+
+    def pytest_warning_recorded(self, warning_message: Any) -> None:
+        if warning_message.category is pytest.PytestWarning:  # such as "graders will refuse this solution"
+            self._warnings.append(shown(str(warning_message.message)))
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        report = yield
+        key = self._keys[item]
+        if hasattr(report, "wasxfail"):
+            self._ending = Skip(key, EXPECTS_FAILURE)
+        elif report.skipped and call.excinfo:
+            self._ending = Skip(key, f"is skipped: {shown(str(call.excinfo.value))}")
+        elif hasattr(report, "lab"):
+            hunt = getattr(item.stash.get(RUNNER, None), "hunt", None)
+            text = getattr(report, "lab_message", "")
+            self._ending = Outcome(report.lab.changed(test=key.test), text, scenarios=hunt.scenarios if hunt else 0)
+        return report
