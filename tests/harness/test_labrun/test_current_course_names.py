@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_whole_lab
-from labrun.command_line.current_course_names import note_for_empty_selection, note_for_service_test
+from labrun.command_line.current_course_names import note_for_empty_selection, note_for_other_part
 from labrun.trial_id import TrialId
 
 pytestmark = needs_whole_lab
@@ -50,7 +50,7 @@ def test_note_for_an_empty_selection(pytester: pytest.Pytester, command: str, ad
 )
 def test_note_for_a_service_test(pytester: pytest.Pytester, command: str, test: str, advice: str | None) -> None:
     trial = TrialId(test=test, file="test_3a.py", function=test, part=test[-2:])
-    note = note_for_service_test(config_of(pytester, command), trial)
+    note = note_for_other_part(config_of(pytester, command), trial)
     assert (note and note.partition("run: ")[2]) == advice
 
 
