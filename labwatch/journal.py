@@ -1,6 +1,6 @@
 """The journal of a trial: all events in one order, each with its time, and with its server where it has one.
 
-A Journal is an observer (raft.config.Observer). It keeps all events or the last ones, and passes them to its listeners.
+A Journal observes the harness. It keeps all events or the last ones, and passes them to its listeners.
 Many threads report events, and the journal puts them into one order. To save time, it decodes messages only when they
 are read, and numbers events and calls listeners with many at once.
 
@@ -10,6 +10,7 @@ are read, and numbers events and calls listeners with many at once.
      "unsent": {method: [of args, of replies], ...}        fields that are not sent while they hold these zero values
                                                            The other fields describe the trial:
      "test", "seed", "mode": "real", "virtual" or "isolated", "solution", "digest": of its files,
+     "protocol": "raft", also if it is missing, or "" for an instructor's own lab,
      "cause", "message": of the failure, "facts": its full text, "causes": likely causes, "repeat": the command,
      "recorded_facts": changes of fields that explain the failure, a line each,
      "broken": rules of the paper, [{"rule", "message", "t", "events": the numbers of two contradictory events}, ...],
@@ -20,7 +21,8 @@ are read, and numbers events and calls listeners with many at once.
 Each other line is an event. `n` counts from 1, `t` is the time in seconds since the trial began, and `kind` is one of
 these:
 
-    begin        servers                              the trial begins
+    begin        servers                              the trial begins, with its first group of servers
+    group        first, servers                       a further group; its servers have the numbers from `first` on
     end                                               clean-up begins, and kills all servers
     start        server, incarnation                  incarnations count the starts of a server, from 1
     crash        server, incarnation
@@ -52,6 +54,9 @@ these:
     died         server, thread, what, where          an exception ended a thread or an RPC handler
     failed       text, background                     the trial failed; background: the next method of Config raises it
 
+A server has one number in the trial, whatever its group (labwatch.groups). The sender of a Call may be a client, and
+clients have the numbers -1, -2 and so on. `to` is -1 if the harness has not made the Call's end.
+
 `printed` and `died` have no server if it is unknown. `call` counts the Calls of the trial from 1. Args and replies
 contain the fields that were sent, so zero values are missing (see `unsent`). Long strings, lists and bytes are
 shortened. Readers must ignore unknown kinds and fields. `schema` increases if one of the above changes its meaning or
@@ -62,6 +67,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import heapq
 import itertools
 import json
 import math
@@ -90,7 +96,7 @@ MAX_BYTES = 64 << 20  # of the messages in a journal with a limit. A batch has a
 MAX_TEXT = 2000  # characters of a text
 MAX_LENGTH = 200  # characters of a string and elements of a list in a message
 
-UNKNOWN_END = (-1, 0, -1)  # the server, the incarnation and the receiver of an unknown client end
+UNKNOWN_END = (-1, 0, -1)  # the sender, the incarnation and the receiver of an unknown client end
 
 
 class Event(msgspec.Struct, gc=False):
@@ -101,6 +107,13 @@ class Event(msgspec.Struct, gc=False):
 
 
 class Begin(Event):
+    servers: int
+
+
+class Group(Event):
+    """A further group of servers. Their numbers continue those of the groups before."""
+
+    first: int
     servers: int
 
 
@@ -248,6 +261,9 @@ class Journal:
 
     clock   returns the time in seconds. It must not use the trial's locks, and no virtual time may pass in it
     limit   the number of events to keep, None for all
+
+    The Calls of clients are kept apart, with the same limit, so that a busy client displaces no event of the servers.
+    Listeners do not get them, and `dropped` does not count them.
     """
 
     def __init__(self, clock: Callable[[], float], limit: int | None = None) -> None:
@@ -260,14 +276,19 @@ class Journal:
         self._mu = threading.RLock()
         self._count = 0  # numbered events
         self._kept: collections.deque[Event] = collections.deque(maxlen=limit)
-        self._bytes = 0  # the approximate size of the messages in `_kept`
+        self._of_clients: collections.deque[Event] = collections.deque(maxlen=limit)  # the kept events of their Calls
+        self._client_calls: set[int] = set()  # the numbers of these Calls, until they are delivered
+        self._client_events = 0  # so far
+        self._bytes = 0  # the approximate size of the kept messages
         self._wanted = frozenset(KINDS if limit != 0 else ())  # other events are not recorded
         self._listeners: list[Callable[[Sequence[Event]], None]] = []
         self._last_time = 0.0  # of the numbered events
-        # Called with each request and its sender, in the sender's thread.
+        # Called with each request of a server and its sender, in the sender's thread.
         self.calls: Callable[[Request, int], None] | None = None
         self.failures: list[Exception] = []  # internal errors of listeners, which are not called again
-        self._ends: dict[Any, tuple[int, int, int]] = {}  # by client end: server, incarnation and receiver
+        self.groups: list[range] = []  # the servers of each
+        # By client end: sender, incarnation and receiver; None for the end of a client whose Calls would not be kept.
+        self._ends: dict[Any, tuple[int, int, int] | None] = {}
         self._incarnations: dict[int, int] = {}  # of each server
 
     def listen(self, listener: Callable[[Sequence[Event]], None], kinds: Iterable[type[Event]] = KINDS) -> None:
@@ -291,13 +312,16 @@ class Journal:
                     event.time = time
                 time = event.time
             self._count, self._last_time = self._count + len(new), time
+            if self._client_calls:
+                new = self._set_clients_apart(new)
             self._kept.extend(new)
             self._bytes += self._new_bytes
             self._new_bytes = 0
             if self._bytes > MAX_BYTES and self._kept.maxlen is not None:
                 self._bytes //= 2
-                for _ in range(len(self._kept) // 2):
-                    self._kept.popleft()
+                for kept in (self._kept, self._of_clients):
+                    for _ in range(len(kept) // 2):
+                        kept.popleft()
             for listener in self._listeners[:]:
                 try:
                     listener(new)
@@ -308,18 +332,35 @@ class Journal:
                     self._listeners.clear()
                     raise
 
+    def _set_clients_apart(self, events: list[Event]) -> list[Event]:
+        """Keep the events of the clients' Calls, and return the others."""
+        others = []
+        for event in events:
+            if isinstance(event, OfCall) and event.call in self._client_calls:
+                self._of_clients.append(event)
+                self._client_events += 1
+                if type(event) is Delivered:  # after a loss, the handler may still end
+                    self._client_calls.remove(event.call)
+            else:
+                others.append(event)
+        return others
+
     @property
     def events(self) -> list[Event]:
         """The kept events, in order. Each access creates a new list."""
         with self._mu:
             self.catch_up()
-            return list(self._kept)
+            if not self._of_clients:
+                return list(self._kept)
+            oldest = self._kept[0].number if self._kept else 0
+            of_clients = (event for event in self._of_clients if event.number > oldest)
+            return list(heapq.merge(self._kept, of_clients, key=lambda event: event.number))
 
     @property
     def dropped(self) -> int:
         """The number of events that are no longer kept."""
         self.catch_up()
-        return self._count - len(self._kept)
+        return self._count - self._client_events - len(self._kept)
 
     def write(self, path: Path, **header: Any) -> None:
         """Write the kept events as JSON lines. `header` describes the trial."""
@@ -335,26 +376,40 @@ class Journal:
         for event in events:
             yield json.dumps(as_json(event))
 
-    def _add(self, kind: type[Event], *fields: Any) -> None:
-        if kind in self._wanted:
-            self._new.append(kind(0, self._clock() - self.origin, *fields))
-            if len(self._new) >= BATCH or self._new_bytes > MAX_BYTES >> 6:
-                self.catch_up()
+    def _add(self, kind: type[Event], *fields: Any) -> Event | None:
+        """Record an event and return it, unless it is not wanted."""
+        if kind not in self._wanted:
+            return None
+        event = kind(0, self._clock() - self.origin, *fields)
+        self._new.append(event)
+        if len(self._new) >= BATCH or self._new_bytes > MAX_BYTES >> 6:
+            self.catch_up()
+        return event
 
-    # --- events from raft.config ---
+    # --- events from the harness ---
 
     def began_trial(self, servers: int) -> None:
         self.origin = self._clock()
+        self.groups[:] = [range(servers)]
         self._add(Begin, servers)
+
+    def added_group(self, servers: range) -> None:
+        self.groups.append(servers)
+        self._add(Group, servers.start, len(servers))
 
     def ended_trial(self) -> None:
         self._add(End)
 
     def started(self, server: int, incarnation: int, endnames: list[str]) -> None:
         self._incarnations[server] = incarnation
-        for to, endname in enumerate(endnames):
-            self._ends[endname] = (server, incarnation, to)
+        first = next((group.start for group in self.groups if server in group), 0)
+        for to, endname in enumerate(endnames, first):
+            self.made_end(endname, server, incarnation, to)
         self._add(Start, server, incarnation)
+
+    def made_end(self, endname: str, sender: int, incarnation: int, receiver: int) -> None:
+        is_wanted = sender >= 0 or self._kept.maxlen != 0
+        self._ends[endname] = (sender, incarnation, receiver) if is_wanted else None
 
     def crashed(self, server: int) -> None:
         self._add(Crash, server, self._incarnations[server])
@@ -409,21 +464,26 @@ class Journal:
     # --- events from labrpc ---
 
     def _add_at_sender(self, kind: type[OfCall], request: Request, detail: Any) -> None:
-        server, incarnation, _ = self._ends.get(request.endname, UNKNOWN_END)
-        self._add(kind, server, incarnation, request.number, detail)
+        if end := self._ends.get(request.endname, UNKNOWN_END):
+            self._add(kind, end[0], end[1], request.number, detail)
 
     def _add_at_receiver(self, kind: type[OfCall], request: Request, *fields: Any) -> None:
-        if kind in self._wanted:  # the rules need only half of these events
-            server = self._ends.get(request.endname, UNKNOWN_END)[2]
+        # The rules need only half of these events.
+        if kind in self._wanted and (end := self._ends.get(request.endname, UNKNOWN_END)):
             # A handler that still runs after a restart gets the wrong incarnation, but its reply is never delivered.
-            self._add(kind, server, self._incarnations.get(server, 0), request.number, *fields)
+            self._add(kind, end[2], self._incarnations.get(end[2], 0), request.number, *fields)
 
     def sent(self, request: Request) -> None:
-        server, incarnation, to = self._ends.get(request.endname, UNKNOWN_END)
+        end = self._ends.get(request.endname, UNKNOWN_END)
+        if end is None:
+            return
+        sender, incarnation, to = end
+        if sender < 0 and end is not UNKNOWN_END:
+            self._client_calls.add(request.number)
         self._new_bytes += len(request.args)
-        self._add(Sent, server, incarnation, request.number, to, request)
-        if self.calls is not None:
-            self.calls(request, server)
+        self._add(Sent, sender, incarnation, request.number, to, request)
+        if self.calls is not None and sender >= 0:
+            self.calls(request, sender)
 
     def reached(self, request: Request) -> None:
         self._add_at_receiver(Reached, request)
@@ -449,6 +509,11 @@ class Journal:
 
     def network(self, mode: str, yes: bool) -> None:
         self._add(Network, mode, yes)
+
+
+def name_of(number: int) -> str:
+    """Name a server or a client by its number in events."""
+    return f"server {number}" if number >= 0 else f"client {-number}"
 
 
 def before_clean_up(events: Iterable[Event]) -> Iterator[Event]:

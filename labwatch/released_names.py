@@ -1,9 +1,10 @@
-"""The released name `labwatch.Monitor`, and the names of the released module `labwatch.paper`."""
+"""Aliases for what earlier releases offered in labwatch: `Monitor`, the module `labwatch.paper`, and Raft's views."""
 
+from labrun.labs.lab2.model.narrator import RaftNarrator as ReleasedNarrator
 from labrun.labs.lab2.rules import Broken, Monitor
 from labwatch.journal import Journal
 
-__all__ = ["Broken", "Monitor", "judge"]
+__all__ = ["Broken", "Monitor", "ReleasedNarrator", "judge"]
 
 
 def judge(journal: Journal, monitor: Monitor) -> None:

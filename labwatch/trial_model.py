@@ -182,8 +182,8 @@ class PlainModel(TrialModel[Call, Server]):
         super().__init__(Server, keeps_calls=True)
         self.read(events)
 
-    def new_call(self, e: j.Sent) -> Call:
-        return Call(e)
+    def new_call(self, e: j.Sent) -> Call | None:
+        return Call(e) if e.to >= 0 else None
 
 
 def handlers_of(reader: object, prefix: str) -> dict[type[j.Event], Callable[[Any], Any]]:

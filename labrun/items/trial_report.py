@@ -29,6 +29,7 @@ from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Journal
 from labwatch.picture import page, write
+from labwatch.views.narrator import Narrator
 from labwatch.views.step_log import shorten_log
 from labwatch.views.text_timeline import columns, painted
 from labwatch.views.watched_fields import Watch
@@ -59,6 +60,7 @@ class TrialReport:
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
         self._recording = run.recording  # None if the changes of fields were not recorded
+        self._lab = run.lab
         self._races = run.findings.races
         self._solutions = run.solutions
         self._rules = run.rules
@@ -121,7 +123,7 @@ class TrialReport:
         folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
         try:
             path = (folder or picture_folder(self._config)) / name
-            write(path, page(journal.lines(**self._header), self._recording))
+            write(path, page(journal.lines(**self._header), self._recording, self._narrator))
             self._record = self._record.changed(picture=name if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
@@ -138,10 +140,16 @@ class TrialReport:
             *record.facts,
             f"repeat with: {record.repeat}",
             "",
-            *columns(journal, width=10 + (record.servers or 3) * COLUMN_WIDTH, marks=self._marks),
+            *columns(
+                journal, width=10 + (record.servers or 3) * COLUMN_WIDTH, marks=self._marks, narrator=self._narrator
+            ),
         ]
         path.with_suffix(".txt").write_text("".join(f"{line}\n" for line in lines), "utf-8", "backslashreplace")
         return name
+
+    @property
+    def _narrator(self) -> type[Narrator[Any]]:
+        return self._lab.narrator.load()
 
     @cached_property
     def _header(self) -> dict[str, Any]:
@@ -157,6 +165,7 @@ class TrialReport:
             "test": record.test,
             "seed": record.seed,
             "mode": record.mode,
+            "protocol": self._narrator.protocol,
             "solution": solution.what,
             "digest": digest,
             "cause": record.cause,
@@ -269,7 +278,11 @@ class TrialReport:
         width = terminal_width(self._config)
         changes = self._watch.changes if self._watch else ()
         try:
-            return "\n".join(columns(self._journal, width=width, last=last, marks=self._marks, changes=changes))
+            return "\n".join(
+                columns(
+                    self._journal, width=width, last=last, marks=self._marks, changes=changes, narrator=self._narrator
+                )
+            )
         except Exception as e:
             return _describe_error(e)
 

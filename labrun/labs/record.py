@@ -10,12 +10,13 @@ import pkgutil
 import posixpath
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from labrun.hunt.plan import Plan
+    from labwatch.views.narrator import Narrator
 
 T = TypeVar("T")
 
@@ -115,6 +116,7 @@ class Lab:
 
     hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
     extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
+    narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
 
     @property
     def subject(self) -> Piece:

@@ -11,6 +11,7 @@ from labrun.parts import must_save_state
 from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal
 from labwatch.findings.finding import HINT, Finding
+from labwatch.groups import RulesOfGroups
 
 __tracebackhide__ = True
 
@@ -30,7 +31,9 @@ class RuleCheck:
 
     def __init__(self, journal: Journal, test: str, *, virtual: bool, extended_rules: ExtendedRules = "count") -> None:
         self._journal = journal
-        self._rules = Monitor(durable=must_save_state(test), virtual=virtual, extended=extended_rules != "off")
+        self._rules = RulesOfGroups(
+            journal, lambda: Monitor(durable=must_save_state(test), virtual=virtual, extended=extended_rules != "off")
+        )
         self._only_listed = EXTENDED_RULES if extended_rules == "list" else frozenset()
         self._is_incomplete = False
 
@@ -49,7 +52,7 @@ class RuleCheck:
         return self
 
     @property
-    def monitor(self) -> Monitor:
+    def monitor(self) -> RulesOfGroups[Monitor]:
         """The rules, after they have received all events so far."""
         self._journal.catch_up()
         return self._rules

@@ -16,8 +16,8 @@ Guarantees:
 - A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
   and the check that failed. Without either, it shows the whole trial.
 
-`server_roles` explains how roles and terms are found. The page consists of picture.html, picture.css,
-loader.js and the SCRIPTS, which are joined and compressed. There is no build step.
+The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words for messages. The page consists of
+picture.html, picture.css, loader.js and the SCRIPTS, which are joined and compressed. There is no build step.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ from __future__ import annotations
 import base64
 import hashlib
 import html
-import json
 import re
 import zlib
 from collections.abc import Iterable
@@ -36,9 +35,12 @@ from typing import Any
 
 import msgspec
 
-from labwatch.picture.data import Mark, Message, Trial
+from labwatch.picture.data import Head, Mark, Message, Trial
 from labwatch.picture.field_data import field_data
 from labwatch.state.recording import Recording
+from labwatch.stored_journal import converted, decode_line, read_events
+from labwatch.views.default_narrator import narrator_for
+from labwatch.views.narrator import Narrator
 
 SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "fields.js", "logs.js", "picture.js")
 MORE_POLICY = "base-uri 'none'; form-action 'none'"  # not covered by default-src
@@ -50,18 +52,24 @@ MAX_TRIAL = 50_000_000  # bytes of data, unpacked
 DATA = re.compile('<script id="data"[^>]*>([A-Za-z0-9+/=]*)</script>')
 
 
-def page(lines: Iterable[str], recording: Recording | None = None) -> str:
-    """Return the page for a journal, given by its lines (labwatch.Journal.lines, or a journal file)."""
-    head, *events = [line for line in map(_decoded, lines) if line is not None] or [None]
+def page(lines: Iterable[str], recording: Recording | None = None, narrator: type[Narrator[Any]] | None = None) -> str:
+    """Return the page for a journal, given by its lines (labwatch.Journal.lines, or a journal file).
+
+    Without the lab's `narrator`, the journal's header decides how messages and roles are described.
+    """
+    first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
+    head = converted(first, Head) or Head()
+    events = read_events(others, head.unsent)
+    narrator = narrator or narrator_for(head.protocol)
     left_out = 0
-    trial = Trial([head, *events])
+    trial = Trial(head, events, narrator)
     fields = _encoded_fields(recording, trial)
     while True:
         data = _packed(trial, left_out, fields)
         if len(data) <= MAX_DATA or left_out == len(events):
-            return _filled(trial.head.test, data)
+            return _filled(head.test, data)
         left_out = (left_out + len(events) + 1) // 2
-        trial = Trial([head, *events[left_out:]])
+        trial = Trial(head, events[left_out:], narrator)
 
 
 def ours(page: str, title: str) -> str:
@@ -88,18 +96,6 @@ def write(path: Path, page: str) -> None:
     path.write_text(page, encoding="utf-8")
 
 
-def _decoded(line: str) -> Any:
-    """Decode a line. Return None if it is not JSON."""
-    try:
-        try:
-            return msgspec.json.decode(line)
-        except msgspec.DecodeError:  # possibly an unpaired surrogate, which Python's JSON allows
-            whole = json.dumps(json.loads(line), ensure_ascii=False).encode(errors="replace")
-            return msgspec.json.decode(whole)
-    except (ValueError, RecursionError):
-        return None
-
-
 def _encoded_fields(recording: Recording | None, trial: Trial) -> bytes:
     """Return the last changes of fields that fit into MAX_FIELDS, as JSON."""
     most = len(recording.changes) if recording else 0
@@ -123,17 +119,17 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
         "failed": next((alarm.time for alarm in alarms if alarm.kind == "failure"), None),
         "passed": head.cause in ("paper", "race") and trial.failed is None,  # the lab's test, though not the trial
         "alarms": alarms,
-        "servers": len(trial.lanes),
-        "stretches": [
-            (lane.server, s.begin, s.end, s.role, s.term, s.told) for lane in trial.lanes for s in lane.roles.stretches
-        ],
+        "protocol": trial.narration.protocol,
+        "servers": len(trial.lanes) + trial.has_clients,  # the lanes
+        "has_clients": trial.has_clients,
+        **trial.narration.picture_data(),
         "down": [(lane.server, *span) for lane in trial.lanes for span in lane.down],
         "cut": [(lane.server, *span) for lane in trial.lanes for span in lane.cut],
         "marks": _columns(Mark, trial.marks, {"text": texts}),
         "messages": _columns(
             Message,
             trial.messages,
-            {"method": texts, "label": texts, "fate": texts, "answer": texts, "args": values, "reply": values},
+            dict.fromkeys(("sender", "method", "label", "fate", "answer"), texts) | {"args": values, "reply": values},
         ),
         "history": trial.history,
         "fields": msgspec.Raw(fields),
@@ -145,7 +141,7 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
 HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted")
-TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "elections", "snapshots")
+TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots")
 
 
 def _columns(

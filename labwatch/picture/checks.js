@@ -115,7 +115,7 @@ function checkDetails(check) {
 
 // The lines of a check in the trial as text.
 function checkLines(check, i) {
-  const line = (time, text) => ({ n: check.n, time, server: NEVER, text, what: { check: i } });
+  const line = (time, text) => ({ n: check.n, time, who: "", text, what: { check: i } });
   return [
     line(check.begin, `${check.name} begins. ${outcomeOf(check)}`),
     ...check.attempts.map((attempt) => line(attempt[1], `${check.name} tries again: ${attemptText(attempt)}`)),

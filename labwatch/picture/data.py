@@ -1,39 +1,27 @@
-"""Convert the journal of a trial to the data that a picture shows.
+"""Convert the events of a trial to the data that a picture shows. Times become whole microseconds.
 
-`Trial` reads the lines of a journal file (schema: labwatch.journal). It ignores unknown and invalid lines, because a
-submission may have written the file. Times are converted to whole microseconds.
-
-The roles and terms of servers come from `server_roles`. An instance that has crashed no longer changes
-them.
+Each server has a lane, and all clients share one more. The lab's Narrator describes messages and roles.
 """
 
 from __future__ import annotations
 
-import bisect
+import functools
 import re
-from collections.abc import Iterable
-from typing import Annotated, Any, Final, Literal, TypeVar
+from collections.abc import Sequence
+from typing import Any, Literal
 
 import msgspec
 
 from labrpc.harness.wording import clipped
-from labrun.labs.lab2.model.message_fields import field_of, kind_of, may_be_prevote, number_of
-from labrun.labs.lab2.model.message_text import describe_reply, describe_request
-from labrun.labs.lab2.model.server_roles import ServerRoles
-from labwatch.journal import shorten
-from labwatch.picture.log_layout import Accepted
-
-Kind = Literal["vote", "entries", "heartbeat", "snapshot", "other"]
+from labwatch import journal as j
+from labwatch.messages import decoded
+from labwatch.stored_journal import MAX_SERVERS, MAX_TIME
+from labwatch.trial_model import Call, handlers_of
+from labwatch.views.narrator import Narrator, microseconds
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
 MAX_LIST = 12  # elements of a list in args or a reply
-MAX_SERVERS = 99
 NEVER = -1  # the time of an event that has not happened
-NO_SERVER = ("begin", "end", "network", "noted", "check", "printed", "died", "failed")  # events that may have no server
-
-_Struct = TypeVar("_Struct")
-
-KINDS: Final[dict[str, Kind]] = {"vote": "vote", "append": "entries", "install": "snapshot"}  # by kind_of
 
 
 class Rule(msgspec.Struct):
@@ -76,6 +64,7 @@ class History(msgspec.Struct):
 class Head(msgspec.Struct):
     """The fields of a journal's header that a picture needs."""
 
+    protocol: str | None = None  # None in the journals of earlier releases
     test: str = ""
     seed: int | None = None
     mode: str = ""
@@ -95,64 +84,28 @@ class Head(msgspec.Struct):
     unsent: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {}
 
 
-Server = Annotated[int, msgspec.Meta(ge=-1, lt=MAX_SERVERS)]  # -1: none
-
-
-class Line(msgspec.Struct):
-    """An event of any kind, as in a journal file."""
-
-    n: int
-    t: float
-    kind: str
-    server: Server = -1
-    incarnation: int = 0
-    servers: Annotated[int, msgspec.Meta(ge=0, le=MAX_SERVERS)] = 0
-    yes: bool = False
-    mode: str = ""
-    call: int = 0
-    to: Server = -1
-    method: str = ""
-    args: Any = None
-    reply: Any = None
-    ms: int = 0
-    why: str = ""
-    state: int = 0
-    snapshot: int = 0
-    index: int | None = None
-    command: Any = None
-    size: int = 0
-    term: int | None = None
-    leads: bool | None = None
-    check: int = 0
-    step: str = ""
-    text: str = ""
-    thread: str = ""
-    what: str = ""
-    where: str = ""
-
-
 class Message(msgspec.Struct):
     """A Call. Times are in microseconds, or NEVER."""
 
     n: int  # the number of its `sent` event
-    server: int
-    incarnation: int
+    server: int  # the sender's lane
+    sender: str  # "server 0" or "client 0"
     to: int
     method: str
-    kind: Kind
-    term: int  # of the args; 0: none
+    kind: str  # the style of its arrow
+    term: int  # 0: none
     label: str  # a short text for the request
     args: Any
     sent: int
-    reached: int = NEVER
-    began: int = NEVER
-    ended: int = NEVER
-    left: int = NEVER  # the reply has left its server
-    back: int = NEVER  # the Call has returned
-    late: int = 0  # ms for which the reply was held back
-    fate: str = ""  # "delivered", the reason for a loss, or "" if the journal ends before
-    reply: Any = None
-    answer: str = ""  # a short text for the reply
+    reached: int
+    began: int
+    ended: int
+    left: int  # the reply has left its server
+    back: int  # the Call has returned
+    late: int  # ms for which the reply was held back
+    fate: str  # "delivered", the reason for a loss, or "" if the journal ends before
+    reply: Any
+    answer: str  # a short text for the reply
 
 
 class Place(msgspec.Struct):
@@ -182,18 +135,6 @@ class Mark(msgspec.Struct):
     server: int
     kind: str  # "applied", "accepted", "saved", "snapshot", "installed", "printed", "died"
     text: str
-
-
-class Election(msgspec.Struct):
-    """A candidacy. The lists have the servers by their answers."""
-
-    server: int
-    term: int
-    time: int
-    granted: list[int] = []
-    refused: list[int] = []
-    lost: list[int] = []
-    waiting: list[int] = []
 
 
 class Attempt(msgspec.Struct, array_like=True):
@@ -237,78 +178,60 @@ class _Spans(list[list[int]]):
 
 
 class _Lane:
-    """The state of one server while the journal is read."""
+    """The periods in which a server is down, and in which it is disconnected."""
 
     def __init__(self, server: int) -> None:
         self.server = server
-        self.incarnation = 0
-        self.up = False
-        self.roles = ServerRoles()
         self.down = _Spans()
         self.cut = _Spans()
 
 
 class Trial:
-    """The data of a picture, from the decoded lines of a journal. Lines that are not dicts are ignored."""
+    """The data of a picture."""
 
-    def __init__(self, lines: Iterable[Any]) -> None:
-        first, *others = lines
-        head = self.head = _converted(first, Head) or Head()
-        self.messages: list[Message] = []
+    def __init__(self, head: Head, events: Sequence[j.Event], narrator: type[Narrator[Any]]) -> None:
+        self.head = head
+        self.narration = narrator(events)
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str]] = []  # number, time, text
         self.checks: list[Check] = []
         self._open_checks: dict[int, Check] = {}
         self.network: list[tuple[int, str, bool]] = []  # time, mode, yes
-        self.accepted: list[Accepted] = []
         self.snapshots: list[tuple[int, int, int]] = []  # time, server, index: made or taken by a service
         self.failed: int | None = None  # the time of the failure
         self.threads: list[str] = []  # their positions when the test failed
         self._facts, self.stuck, self.idle = _split_threads(_with_short_paths(head.facts or head.message))
-        self.lanes: list[_Lane] = []
+        self.lanes: list[_Lane] = []  # of the servers
+        self._groups = [0]  # the first server of each
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
         self._places: dict[int, Place] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
-        self._calls: dict[int, Message] = {}
-        self._applied: dict[int, Mark] = {}  # by index: the first command that a server applied there
-        events = [event for line in others if (event := _converted(line, Line))]
-        time = self.begin = microseconds(events[0].t) if events else 0  # the time of the first event in the journal
-        self.first_event = events[0].n if events else 0
-        for event in events:
-            time = max(time, microseconds(event.t))
-            message = self._calls.get(event.call)
-            if event.n in self._wanted:
-                self._places[event.n] = Place(message.n if message else event.n, event.server, time)
-            if event.kind == "end":
-                break
-            if message:
-                self._follow_call(message, event, time)
-            elif event.server >= 0 or event.kind in NO_SERVER:
-                see = getattr(self, f"_see_{event.kind}", None)
-                if see is not None:
-                    see(event, time)
-        self.end = time  # when clean-up begins, or the journal ends
+        self._applied: dict[tuple[int, int], Mark] = {}  # by group and index: the first command applied there
+        self.begin = microseconds(events[0].time) if events else 0  # the time of the first event in the journal
+        self.end = self._read(events)  # when clean-up begins, or the journal ends
+        self.messages = [self._message(call) for call in self.narration.calls.values()]
+        self.has_clients = any(message.server == len(self.lanes) for message in self.messages)
         for check in self._open_checks.values():
-            check.end = time
+            check.end = self.end
         for lane in self.lanes:
-            if lane.up:
-                lane.roles.end(time)
-            lane.down.close(time)
-            lane.cut.close(time)
+            lane.down.close(self.end)
+            lane.cut.close(self.end)
 
-    @property
-    def elections(self) -> list[Election]:
-        found: dict[tuple[int, int, int], Election] = {}
-        for m in self.messages:
-            if m.kind != "vote" or m.term == 0 or may_be_prevote(m.args) or m.to == m.server:
-                continue
-            election = found.setdefault((m.server, m.incarnation, m.term), Election(m.server, m.term, m.sent))
-            servers: list[int] | None = election.lost if m.fate else election.waiting
-            if m.fate == "delivered":  # None: the reply has other fields
-                servers = {"yes": election.granted, "no": election.refused}.get(m.answer.partition(",")[0])
-            if servers is not None and m.to not in servers:
-                bisect.insort(servers, m.to)
-        return list(found.values())
+    def _read(self, events: Sequence[j.Event]) -> int:
+        """Read the events up to the clean-up, and return the time of the last one."""
+        handlers, time = handlers_of(self, "_see_"), self.begin
+        for event in events:
+            time = microseconds(event.time)
+            if type(event) is j.End:
+                break
+            if isinstance(event, j.OfServer) and event.server >= 0:
+                self._lane(event.server)
+                if event.number in self._wanted:
+                    call = self.narration.calls.get(event.call) if isinstance(event, j.OfCall) else None
+                    self._places[event.number] = Place((call.sent if call else event).number, event.server, time)
+            if type(event) in handlers:
+                handlers[type(event)](event)
+        return time
 
     @property
     def history(self) -> History | None:
@@ -321,8 +244,8 @@ class Trial:
                     client,
                     kind,
                     value[:MAX_TEXT],
-                    microseconds(called),
-                    NEVER if returned is None else microseconds(returned),
+                    _from_header(called),
+                    NEVER if returned is None else _from_header(returned),
                     place,
                 )
                 for client, kind, value, called, returned, place in history.operations
@@ -332,15 +255,15 @@ class Trial:
     @property
     def alarms(self) -> list[Alarm]:
         head = self.head
-        found = [Alarm("paper", microseconds(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
+        found = [Alarm("paper", _from_header(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
         found += [
-            Alarm("race", microseconds(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races
+            Alarm("race", _from_header(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races
         ]
         if self._differs:
             found.append(self._differs)
         if head.history and (error := head.history.error) is not None:
             text = f"no order of the operations on key {head.history.key[:MAX_TEXT]!r} continues here"
-            found.append(Alarm("history", microseconds(error), text, detail=head.history.explanation))
+            found.append(Alarm("history", _from_header(error), text, detail=head.history.explanation))
         if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
@@ -353,7 +276,7 @@ class Trial:
     def _owner(self, race: RaceFound) -> list[Place]:
         """Return the place of a race, on the lane of the server that owns the variable, or [] if it is unknown."""
         return [
-            Place(0, lane.server, microseconds(race.t)) for lane in self.lanes if race.owner == f"server {lane.server}"
+            Place(0, lane.server, _from_header(race.t)) for lane in self.lanes if race.owner == f"server {lane.server}"
         ]
 
     def _shown(self, numbers: list[int]) -> list[Place]:
@@ -367,173 +290,142 @@ class Trial:
             self.lanes.append(_Lane(len(self.lanes)))
         return self.lanes[server]
 
-    def _roles(self, event: Line) -> ServerRoles:
-        """Return the roles of the event's server, or an object that is not kept if this instance has crashed."""
-        lane = self._lane(event.server)
-        if lane.incarnation == 0:  # the journal no longer has its start
-            lane.incarnation, lane.up = event.incarnation, True
-            lane.roles.start(self.begin)
-        return lane.roles if lane.up and lane.incarnation == event.incarnation else ServerRoles()
-
-    def _see_begin(self, event: Line, time: int) -> None:
-        for server in range(event.servers):
+    def _see_begin(self, e: j.Begin) -> None:
+        for server in range(e.servers):
             self._lane(server)
 
-    def _see_start(self, event: Line, time: int) -> None:
-        lane = self._lane(event.server)
-        lane.down.close(time)
-        lane.incarnation, lane.up = event.incarnation, True
-        lane.roles.start(time)
+    def _see_group(self, e: j.Group) -> None:
+        self._groups.append(e.first)
+        for server in range(e.first, min(e.first + e.servers, MAX_SERVERS)):
+            self._lane(server)
 
-    def _see_crash(self, event: Line, time: int) -> None:
-        lane = self._lane(event.server)
-        self._roles(event).end(time)
-        lane.up = False
-        lane.down.open(time)
+    def _see_start(self, e: j.Start) -> None:
+        self.lanes[e.server].down.close(_time(e))
 
-    def _see_connect(self, event: Line, time: int) -> None:
-        cut = self._lane(event.server).cut
-        if event.yes:
-            cut.close(time)
+    def _see_crash(self, e: j.Crash) -> None:
+        self.lanes[e.server].down.open(_time(e))
+
+    def _see_connect(self, e: j.Connect) -> None:
+        if e.yes:
+            self.lanes[e.server].cut.close(_time(e))
         else:
-            cut.open(time)
+            self.lanes[e.server].cut.open(_time(e))
 
-    def _see_network(self, event: Line, time: int) -> None:
-        self.network.append((time, event.mode, event.yes))
-
-    def _see_asked(self, event: Line, time: int) -> None:
-        self._roles(event).is_asked(time)
-
-    def _see_said(self, event: Line, time: int) -> None:
-        if event.term is not None:
-            self._roles(event).says(time, event.term, bool(event.leads))
-
-    def _see_took(self, event: Line, time: int) -> None:
-        self._see_said(event, time)
-        if event.leads:
-            self._mark(event, time, "accepted", f"Start({str(event.command)[:MAX_TEXT]}): index {event.index}")
-            self.accepted.append(Accepted(event.n, event.server, event.term or 0, event.index or 0))
+    def _see_network(self, e: j.Network) -> None:
+        self.network.append((_time(e), e.mode, e.yes))
 
     # --- messages ---
 
-    def _see_sent(self, event: Line, time: int) -> None:
-        kind = KINDS.get(kind_of(event.method), "other")
-        args = shorten(event.args, MAX_TEXT, MAX_LIST)
-        term = number_of(args, "term")
-        if kind == "entries" and not field_of(args, "entries"):
-            kind = "heartbeat"
-        label = _request_label(kind, event.method, self._with_unsent(args, event.method, 0), term)
-        message = Message(
-            event.n, event.server, event.incarnation, event.to, event.method, kind, term, label, args, time
+    def _see_sent(self, e: j.Sent) -> None:
+        self._lane(e.to)
+
+    def _message(self, call: Call) -> Message:
+        sent, arrow = call.sent, self.narration.arrow(call)
+        fate = "delivered" if call.delivered else ""
+        if call.lost:
+            fate = call.lost.why[:MAX_TEXT] or "lost"
+        return Message(
+            n=sent.number,
+            server=sent.server if sent.server >= 0 else len(self.lanes),
+            sender=j.name_of(sent.server),
+            to=sent.to,
+            method=sent.request.method,
+            kind=arrow.style,
+            term=arrow.term,
+            label=arrow.label,
+            args=_shown_message(sent.request.args),
+            sent=_time(sent),
+            reached=_time(call.reached),
+            began=_time(call.began),
+            ended=_time(call.ended),
+            left=_time(call.replied),
+            back=_time(call.delivered or call.lost),
+            late=call.held_back.ms if call.held_back else 0,
+            fate=fate,
+            reply=_shown_message(call.ended.reply) if call.ended and call.ended.reply else None,
+            answer=self.narration.answer(call) if call.replied else "",
         )
-        if event.to >= 0:
-            self._lane(event.to)
-            self._calls[event.call] = message
-            self.messages.append(message)
-            self._roles(event).sends(time, kind_of(event.method), args)
-
-    def _with_unsent(self, message: Any, method: str, place: int) -> Any:
-        """Return args (place 0) or a reply (1) with the zero values that were not sent."""
-        unsent = self.head.unsent.get(method, ({}, {}))[place]
-        return unsent | message if type(message) is dict else message
-
-    def _follow_call(self, message: Message, event: Line, time: int) -> None:
-        """Record a later step of a Call."""
-        match event.kind:
-            case "reached":
-                message.reached = time
-            case "began":
-                message.began = time
-            case "ended":
-                message.ended, message.reply = time, shorten(event.reply, MAX_TEXT, MAX_LIST)
-            case "replied":
-                message.left = time
-                reply = self._with_unsent(message.reply, message.method, 1)
-                message.answer = describe_reply(message.method, message.args, reply)
-                if message.server != message.to:
-                    self._roles(event).replies(time, kind_of(message.method), message.args, message.reply)
-            case "held_back":
-                message.late = event.ms
-            case "delivered":
-                message.back, message.fate = time, "delivered"
-                self._roles(event).is_told(time, message.reply)
-            case "lost":
-                message.back, message.fate = time, event.why[:MAX_TEXT] or "lost"
 
     # --- what servers do ---
 
-    def _mark(self, event: Line, time: int, kind: str, text: str) -> Mark:
-        self._lane(event.server)
-        self.marks.append(Mark(event.n, time, event.server, kind, text))
+    def _mark(self, e: j.Event, server: int, kind: str, text: str) -> Mark:
+        self._lane(server)
+        self.marks.append(Mark(e.number, _time(e), server, kind, text))
         return self.marks[-1]
 
-    def _see_applied(self, event: Line, time: int) -> None:
-        if event.index is None:
+    def _see_took(self, e: j.Took) -> None:
+        if e.leads:
+            self._mark(e, e.server, "accepted", f"Start({str(e.command)[:MAX_TEXT]}): index {e.index}")
+
+    def _see_applied(self, e: j.Applied) -> None:
+        if type(e.index) is not int:
             return
-        command = str(event.command)[:MAX_TEXT]
-        mark = self._mark(event, time, "applied", f"{event.index}: {command}")
-        first = self._applied.setdefault(event.index, mark)
+        command = str(e.command)[:MAX_TEXT]
+        mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
+        group = max(first for first in self._groups if first <= e.server)
+        first = self._applied.setdefault((group, e.index), mark)
         if first.text != mark.text and self._differs is None:
             before = first.text.partition(": ")[2]
             self._differs = Alarm(
                 "applied",
-                time,
-                f"server {mark.server} applied {command} at index {event.index}, where server {first.server} had "
+                mark.time,
+                f"server {mark.server} applied {command} at index {e.index}, where server {first.server} had "
                 f"applied {before} at {first.time / 1e6:.3f} s",
                 shows=[Place(m.n, m.server, m.time) for m in (first, mark)],
             )
 
-    def _see_applied_snapshot(self, event: Line, time: int) -> None:
-        self.snapshots.append((time, event.server, event.index or 0))
-        self._mark(event, time, "installed", f"took a snapshot up to index {event.index}, {event.size} bytes")
+    def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
+        self.snapshots.append((_time(e), e.server, e.index or 0))
+        self._mark(e, e.server, "installed", f"took a snapshot up to index {e.index}, {e.size} bytes")
 
-    def _see_made_snapshot(self, event: Line, time: int) -> None:
-        self.snapshots.append((time, event.server, event.index or 0))
-        self._mark(event, time, "snapshot", f"made a snapshot up to index {event.index}, {event.size} bytes")
+    def _see_made_snapshot(self, e: j.MadeSnapshot) -> None:
+        self.snapshots.append((_time(e), e.server, e.index or 0))
+        self._mark(e, e.server, "snapshot", f"made a snapshot up to index {e.index}, {e.size} bytes")
 
-    def _see_saved(self, event: Line, time: int) -> None:
-        snapshot = f" and a snapshot of {event.snapshot}" if event.snapshot else ""
-        self._mark(event, time, "saved", f"saved {event.state} bytes{snapshot}")
+    def _see_saved(self, e: j.Saved) -> None:
+        snapshot = f" and a snapshot of {e.snapshot}" if e.snapshot else ""
+        self._mark(e, e.server, "saved", f"saved {e.state} bytes{snapshot}")
 
-    def _see_printed(self, event: Line, time: int) -> None:
-        text = event.text[:MAX_TEXT]
-        if event.server >= 0:
-            self._mark(event, time, "printed", text)
+    def _see_printed(self, e: j.Printed) -> None:
+        text = e.text[:MAX_TEXT]
+        if e.server is None:
+            self.story.append((e.number, _time(e), f"prints: {text}"))
         else:
-            self.story.append((event.n, time, f"prints: {text}"))
+            self._mark(e, e.server, "printed", text)
 
-    def _see_died(self, event: Line, time: int) -> None:
-        text = f"{event.thread} died: {event.what}, {event.where}"[: 2 * MAX_TEXT]
-        if event.server >= 0:
-            self._mark(event, time, "died", text)
+    def _see_died(self, e: j.Died) -> None:
+        text = f"{e.thread} died: {e.what}, {e.where}"[: 2 * MAX_TEXT]
+        if e.server is None:
+            self.story.append((e.number, _time(e), text))
         else:
-            self.story.append((event.n, time, text))
+            self._mark(e, e.server, "died", text)
 
-    def _see_failed(self, event: Line, time: int) -> None:
+    # --- the test ---
+
+    def _see_failed(self, e: j.Failed) -> None:
         if self.failed is None:
-            self.failed = time
+            self.failed = _time(e)
 
-    def _see_check(self, event: Line, time: int) -> None:
-        text = event.text[:MAX_TEXT]
-        if event.step == "began":
-            self.checks.append(Check(event.n, text, time, time))
-            self._open_checks[event.check] = self.checks[-1]
-        elif check := self._open_checks.get(event.check):
-            if event.step == "retry":
+    def _see_check(self, e: j.Check) -> None:
+        text, time = e.text[:MAX_TEXT], _time(e)
+        if e.step == "began":
+            self.checks.append(Check(e.number, text, time, time))
+            self._open_checks[e.check] = self.checks[-1]
+        elif check := self._open_checks.get(e.check):
+            if e.step == "retry":
                 check.retry(time, text)
-            elif event.step in ("passed", "failed", "ended"):
-                check.end, check.verdict, check.result = time, event.step, text
-                del self._open_checks[event.check]
+            elif e.step in ("passed", "failed", "ended"):
+                check.end, check.verdict, check.result = time, e.step, text
+                del self._open_checks[e.check]
 
-    def _see_noted(self, event: Line, time: int) -> None:
-        text = event.text
-        lists_threads = bool(self.story) and self.story[-1][2].startswith("the test ends here")  # see raft.config
-        if lists_threads and text.startswith("    "):
-            self.threads.append(_with_short_paths(text.strip())[:MAX_TEXT])
+    def _see_noted(self, e: j.Noted) -> None:
+        lists_threads = bool(self.story) and self.story[-1][2].startswith("the test ends here")  # says the harness
+        if lists_threads and e.text.startswith("    "):
+            self.threads.append(_with_short_paths(e.text.strip())[:MAX_TEXT])
             return
-        if text.startswith(("FAILED", "the test ends here")) and self.failed is None:
-            self.failed = time
-        self.story.append((event.n, time, text[:MAX_TEXT]))
+        if e.text.startswith(("FAILED", "the test ends here")) and self.failed is None:
+            self.failed = _time(e)
+        self.story.append((e.number, _time(e), e.text[:MAX_TEXT]))
 
 
 def _split_threads(facts: str) -> tuple[str, list[str], list[str]]:
@@ -556,23 +448,15 @@ def _with_short_paths(text: str) -> str:
     return re.sub(r"(?<![^\s(])/(?:[^/\s:()]+/)*([^/\s:()]+\.py:\d)", r"\1", text)
 
 
-def _converted(line: Any, struct: type[_Struct]) -> _Struct | None:
-    """Return the line as a struct, or None if it has other fields or values."""
-    try:
-        return msgspec.convert(line, struct)
-    except msgspec.ValidationError:
-        return None
+def _time(event: j.Event | None) -> int:
+    return NEVER if event is None else microseconds(event.time)
 
 
-def microseconds(seconds: float) -> int:
-    return round(min(max(seconds, 0.0), 1e6) * 1e6)
+def _from_header(seconds: float) -> int:
+    return microseconds(min(max(seconds, 0.0), MAX_TIME))
 
 
-# --- what messages say ---------------------------------------------------------------------------------------------
-
-
-def _request_label(kind: Kind, method: str, args: Any, term: int) -> str:
-    """Describe a request, with its term and commit index. `args` must include the zero values that were not sent."""
-    of_term = f", term {term}" if term and kind not in ("entries", "other") else ""
-    commit = f", commit {index}" if kind != "other" and (index := number_of(args, "leadercommit")) else ""
-    return f"{describe_request(method, args)}{of_term}{commit}"
+@functools.lru_cache(maxsize=256)  # many messages are equal
+def _shown_message(data: bytes) -> Any:
+    """Return the fields that were sent, shortened. The page adds the zero values."""
+    return j.shorten(decoded(data, object), MAX_TEXT, MAX_LIST)

@@ -2,8 +2,9 @@
 
 const ROW = { flags: 22, axis: 20, story: 15, storyRows: 3, network: 12, gap: 8 };
 const BAND = { unknown: 1, follower: 3, candidate: 7, leader: 9 }; // half of its height, by role
-const DASHES = { vote: [6, 3], entries: [], heartbeat: [], snapshot: [], other: [8, 3, 2, 3] };
-const WIDTHS = { vote: 1.4, entries: 1.6, heartbeat: 0.8, snapshot: 3, other: 1.2 };
+const DASHES = { vote: [6, 3], method2: [6, 3], other: [8, 3, 2, 3] }; // by kind of message; the others are solid
+const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2 };
+const WIDTH = 1.6; // of the other kinds
 const FONT = "system-ui, sans-serif";
 const MOST_HEADS = 900; // messages in view, up to which arrows have heads
 const MOST_DASHES = 400; // up to which lines are dashed and dotted, which takes most of the time
@@ -29,11 +30,7 @@ function readTheme() {
     "leader",
     "on-leader",
     "on-candidate",
-    "vote",
-    "entries",
-    "heartbeat",
-    "snapshot",
-    "other",
+    ...KINDS,
     "failure",
     "broken",
     "race",
@@ -227,6 +224,10 @@ class Painter {
       c.fillRect(x, top, right - x, layout.lane - 4);
       this.addLaneWord("disconnected", x, right, top + 7);
     }
+    if (!this.trial.isRaft) {
+      c.fillStyle = theme.follower;
+      c.fillRect(this.x(this.trial.begin), y - 1, this.x(this.trial.end) - this.x(this.trial.begin), 2);
+    }
     for (const stretch of lane.stretches) if (visible(stretch)) this.drawStretch(stretch, y);
     for (const [, begin, end] of lane.down.filter(visible)) this.drawGap(begin, end, y, top);
   }
@@ -342,7 +343,7 @@ class Painter {
     KINDS.forEach((kind, index) => {
       const { requests, replies, heads, open, losses } = kinds[index];
       c.strokeStyle = c.fillStyle = theme[kind];
-      strokeEach(c, requests, WIDTHS[kind], dashed ? DASHES[kind] : []);
+      strokeEach(c, requests, WIDTHS[kind] ?? WIDTH, (dashed && DASHES[kind]) || []);
       strokeEach(c, replies, dashed ? 1.2 : 0.6, dashed ? [1.5, 2.5] : []);
       c.fill(heads);
       c.fillStyle = theme.paper;
@@ -408,7 +409,7 @@ class Painter {
       const ends = [this.x(m.began[i]), y, this.x(ended), y];
       segment(handlers, ends);
       const took = `${m.ended[i] === NEVER ? "not answered for" : "answered after"} ${seconds(ended - m.began[i], 1)}`;
-      words.push([ends, `${trial.texts[m.method[i]].replace(/^.*\./, "")} from ${m.server[i]}: ${took}`]);
+      words.push([ends, `${methodOf(trial, i)} from ${briefSender(trial, i)}: ${took}`]);
     }
     c.lineWidth = 1;
     c.strokeStyle = theme.line;
@@ -442,7 +443,8 @@ class Painter {
       if (!ends) continue;
       const [x0, y0, x1, y1] = ends;
       const length = Math.abs(y1 - y0);
-      const text = this.trial.texts[place];
+      const isRequestOfClient = ends === request && isClients(this.trial, m.server[i]);
+      const text = `${isRequestOfClient ? `${senderOf(this.trial, i)}: ` : ""}${this.trial.texts[place]}`;
       const along = [9, 20, 31].filter((d) => d < length);
       along.some((d) => {
         const x = x0 + ((x1 - x0) * d) / length;
@@ -693,6 +695,10 @@ class Painter {
       }
       c.fillStyle = theme.ink;
       c.font = `600 12px ${FONT}`;
+      if (isClients(trial, server)) {
+        c.fillText(narrow ? "C" : "clients", 8, y);
+        continue;
+      }
       c.fillText(narrow ? `S${server}` : `server ${server}`, 8, y - 7);
       c.font = `11px ${FONT}`;
       c.fillStyle = theme.muted;

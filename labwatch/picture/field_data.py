@@ -20,10 +20,10 @@ from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-from labwatch.picture.data import Trial, microseconds
-from labwatch.picture.log_layout import find_log
+from labwatch.picture.data import Trial
 from labwatch.state.recording import Change, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Key, Members, Object, Path, Value, value_text
+from labwatch.views.narrator import microseconds
 
 MAX_VALUE = 100  # characters of a string
 MAX_STACK = 3  # lines
@@ -35,7 +35,7 @@ def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] 
     changes = [change for change in recording.changes if change.owner.part != "clerk"]
     if not changes:
         return None
-    log = find_log(changes, trial.accepted, trial.first_event)
+    log = trial.narration.find_log(changes)
     since, until = recording.since, changes[-1].time if recording.error else recording.until
     shortened = len(changes) > most
     if shortened:

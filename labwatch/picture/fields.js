@@ -114,12 +114,13 @@ function ownerAt(trial, server, part, time) {
 }
 
 // Why a time has no fields, and how to get them.
-function whyUnrecorded({ fields }) {
+function whyUnrecorded({ fields, isRaft }) {
   const advice = "run the test with --sim --picture, and without --isolate";
-  if (!fields) return `To see the servers' fields and logs, ${advice}.`;
+  const andLogs = isRaft ? " and logs" : "";
+  if (!fields) return `To see the servers' fields${andLogs}, ${advice}.`;
   const end = fields.until === null ? "the end" : seconds(fields.until);
   const why = fields.shortened ? "Earlier changes would make the page too large; --watch prints them." : `For all of the trial, ${advice}.`;
-  return `Fields and logs were recorded from ${seconds(fields.since)} to ${end}. ${why}`;
+  return `Fields${andLogs} were recorded from ${seconds(fields.since)} to ${end}. ${why}`;
 }
 
 // --- in the panel ---

@@ -1,12 +1,14 @@
 "use strict";
 // The data of the trial, and values that are computed from it. Times are in us. This file does not access the DOM.
 
-const KINDS = ["vote", "entries", "heartbeat", "snapshot", "other"];
+// The styles of arrows: Raft's messages, the first methods of any other protocol, and the rest.
+const KINDS = ["vote", "entries", "heartbeat", "snapshot", "method0", "method1", "method2", "method3", "other"];
 const NEVER = -1;
 
 // Add values to the trial that drawing needs often.
 function prepare(trial) {
   const m = trial.messages;
+  trial.isRaft = (trial.protocol ?? "raft") === "raft"; // older pages name no protocol
   m.count = m.n.length;
   m.kindOf = Uint8Array.from(m.kind, (kind) => Math.max(0, KINDS.indexOf(kind)));
   m.arrives = Float64Array.from(m.n, (_, i) => arrival(m, i, trial.end));
@@ -103,6 +105,17 @@ function spanAt(spans, time) {
   return spans.find(([, begin, end]) => begin <= time && time < end);
 }
 
+// All clients share the last lane.
+const isClients = (trial, lane) => Boolean(trial.has_clients) && lane === trial.servers - 1;
+const laneName = (trial, lane) => (isClients(trial, lane) ? "clients" : `server ${lane}`);
+
+// The sender of a message: "server 0" or "client 1". Older pages have only its lane.
+const senderOf = ({ messages: m, texts }, i) => (m.sender ? texts[m.sender[i]] : `server ${m.server[i]}`);
+const briefSender = (trial, i) => senderOf(trial, i).replace("server ", "");
+
+// The method of a message, without its service.
+const methodOf = (trial, i) => trial.texts[trial.messages.method[i]].replace(/^.*\./, "");
+
 // The state of a server at a time, as far as the journal shows it.
 function serverAt(trial, server, time) {
   const lane = trial.lanes[server];
@@ -114,7 +127,7 @@ function serverAt(trial, server, time) {
   return {
     down,
     cut: Boolean(spanAt(lane.cut, time)),
-    role: down ? "crashed" : stretch ? stretch[3] : "unknown",
+    role: down ? "crashed" : stretch ? stretch[3] : trial.isRaft ? "unknown" : "running",
     term: down || !stretch ? 0 : stretch[4],
     told: down || !stretch ? 0 : stretch[5],
     restarted,
@@ -212,13 +225,12 @@ function fateOf(trial, i) {
 }
 
 function titleOf(trial, i) {
-  const m = trial.messages;
-  return `${trial.texts[m.method[i]].replace(/^.*\./, "")}  ${m.server[i]} → ${m.to[i]}`;
+  return `${methodOf(trial, i)}  ${briefSender(trial, i)} → ${trial.messages.to[i]}`;
 }
 
 const SIGNS = { failure: "✖", paper: "◆", race: "▲", applied: "≠", history: "✕" };
 
-// The lines that can be searched and read, in the order of events: {n, time, server, text, what}
+// The lines that can be searched and read, in the order of events: {n, time, who, text, what}
 function asText(trial) {
   const m = trial.messages;
   const k = trial.marks;
@@ -227,18 +239,18 @@ function asText(trial) {
     const answer = trial.texts[m.answer[i]];
     const asks = `${trial.texts[m.method[i]]} to server ${m.to[i]}: ${trial.texts[m.label[i]]}.`;
     const text = [asks, answer && `It answers ${answer}.`, fateOf(trial, i)].filter(Boolean).join(" ");
-    lines.push({ n: m.n[i], time: m.sent[i], server: m.server[i], text, what: { message: i } });
+    lines.push({ n: m.n[i], time: m.sent[i], who: senderOf(trial, i), text, what: { message: i } });
   }
   for (let i = 0; i < k.count; i++) {
     lines.push({
       n: k.n[i],
       time: k.time[i],
-      server: k.server[i],
+      who: laneName(trial, k.server[i]),
       text: `${WORDS[k.kind[i]] ?? ""}${trial.texts[k.text[i]]}`,
       what: { mark: i },
     });
   }
-  trial.story.forEach(([n, time, text], i) => lines.push({ n, time, server: NEVER, text, what: { story: i } }));
+  trial.story.forEach(([n, time, text], i) => lines.push({ n, time, who: "", text, what: { story: i } }));
   for (const line of trial.checks.flatMap(checkLines)) lines.push(line);
   for (const [server, time, , role, term, told] of trial.stretches) {
     const text =
@@ -247,13 +259,13 @@ function asText(trial) {
           ? `was told of term ${told}`
           : "role unknown"
         : `${role}${term ? ` of term ${term}` : ""}`;
-    lines.push({ n: 0, time, server, text, what: { server, time } });
+    lines.push({ n: 0, time, who: laneName(trial, server), text, what: { server, time } });
   }
   trial.alarms.forEach((alarm, i) =>
     lines.push({
       n: Infinity,
       time: alarm.time,
-      server: NEVER,
+      who: "",
       text: `${SIGNS[alarm.kind]} ${alarm.text}`,
       what: { alarm: i },
     }),
@@ -269,7 +281,7 @@ function matcher(trial, query) {
   const m = trial.messages;
   const inValues = trial.values.map((value) => JSON.stringify(value)?.toLowerCase() ?? "");
   return (line) => {
-    let text = `${line.server === NEVER ? "" : `server ${line.server} `}${line.text}`.toLowerCase();
+    let text = `${line.who} ${line.text}`.toLowerCase();
     if ("message" in line.what)
       text += ` ${inValues[m.args[line.what.message]]} ${inValues[m.reply[line.what.message]]}`;
     return words.every((word) => text.includes(word));

@@ -30,7 +30,7 @@ function showHead(trial, jump) {
   const facts = [
     trial.seed === null ? "" : `seed ${trial.seed}`,
     trial.how,
-    `${trial.servers} servers`,
+    `${trial.has_clients ? trial.servers - 1 : trial.servers} servers`,
     `${trial.messages.count} messages`,
     seconds(trial.end, 1),
   ];
@@ -134,7 +134,7 @@ function messageDetails(trial, i, go) {
   const [ofArgs, ofReply] = Object.hasOwn(trial.unsent, method) ? trial.unsent[method] : [];
   return [
     make("h2", {}, make("span", { class: `sign ${kind}` }), method),
-    make("p", { class: "route" }, `server ${m.server[i]} → server ${m.to[i]}`),
+    make("p", { class: "route" }, `${senderOf(trial, i)} → server ${m.to[i]}`),
     make("p", {}, fateOf(trial, i)),
     make("h3", {}, "args"),
     fields(trial.values[m.args[i]], ofArgs),
@@ -157,13 +157,13 @@ function messageDetails(trial, i, go) {
         .flatMap((server) => [
           make(
             "button",
-            { onclick: () => go(server, -1), "aria-label": `previous message of server ${server}` },
-            `‹ server ${server}`,
+            { onclick: () => go(server, -1), "aria-label": `previous message of ${laneName(trial, server)}` },
+            `‹ ${laneName(trial, server)}`,
           ),
           make(
             "button",
-            { onclick: () => go(server, 1), "aria-label": `next message of server ${server}` },
-            `server ${server} ›`,
+            { onclick: () => go(server, 1), "aria-label": `next message of ${laneName(trial, server)}` },
+            `${laneName(trial, server)} ›`,
           ),
         ]),
     ),
@@ -239,13 +239,30 @@ function threadsOf({ threads, stuck, idle }) {
 // The result of a message, or its request if there is no result.
 const saidBy = (trial, i) => trial.texts[trial.messages.answer[i]] || trial.texts[trial.messages.label[i]];
 
+function stateTable(trial, { server, time }) {
+  const now = serverAt(trial, server, time);
+  const k = trial.marks;
+  const network = ["network", now.down ? "" : now.cut ? "disconnected" : "connected"];
+  const restarted = ["restarted", now.restarted === undefined ? "" : seconds(now.restarted)];
+  const saved = ["last save", now.saved === undefined ? "none" : `${trial.texts[k.text[now.saved]]}, ${seconds(k.time[now.saved])}`];
+  if (!trial.isRaft) return table([["state", now.role], network, restarted, saved]);
+  const election = trial.elections.findLast((e) => e.server === server && e.time <= time);
+  return table([
+    ["role", now.role],
+    ["term", now.term ? `${now.term}` : "unknown"],
+    ["told of", now.told ? `term ${now.told}` : ""],
+    network,
+    restarted,
+    ["applied", now.applied === undefined ? `nothing${now.restarted === undefined ? "" : " since then"}` : trial.texts[k.text[now.applied]]],
+    saved,
+    ["last candidacy", election ? `term ${election.term} at ${seconds(election.time)}: ${answers(election)}` : "none"],
+  ]);
+}
+
 function serverDetails(trial, moment, show) {
   const { server, time } = moment;
-  const now = serverAt(trial, server, time);
   const { calls, handlers } = underWay(trial, server, time);
   const m = trial.messages;
-  const k = trial.marks;
-  const election = trial.elections.findLast((e) => e.server === server && e.time <= time);
   const listed = (messages, since) =>
     make(
       "ul",
@@ -265,25 +282,9 @@ function serverDetails(trial, moment, show) {
         ),
     );
   return [
-    make("h2", {}, `server ${server}`),
+    make("h2", {}, laneName(trial, server)),
     make("p", {}, `at ${seconds(time)}`),
-    table([
-      ["role", now.role],
-      ["term", now.term ? `${now.term}` : "unknown"],
-      ["told of", now.told ? `term ${now.told}` : ""],
-      ["network", now.down ? "" : now.cut ? "disconnected" : "connected"],
-      ["restarted", now.restarted === undefined ? "" : seconds(now.restarted)],
-      ["applied", now.applied === undefined ? `nothing${now.restarted === undefined ? "" : " since then"}` : trial.texts[k.text[now.applied]]],
-      [
-        "last save",
-        now.saved === undefined ? "none" : `${trial.texts[k.text[now.saved]]}, ${seconds(k.time[now.saved])}`,
-      ],
-      [
-        "last candidacy",
-        election ? `term ${election.term} at ${seconds(election.time)}: ${answers(election)}` : "none",
-      ],
-    ]),
-    ...fieldDetails(trial, moment, show),
+    ...(isClients(trial, server) ? [] : [stateTable(trial, moment), ...fieldDetails(trial, moment, show)]),
     calls.length > 0 && make("h3", {}, `its Calls in progress: ${calls.length}`),
     calls.length > 0 && listed(calls, m.sent),
     handlers.length > 0 && make("h3", {}, `its running handlers: ${handlers.length}`),
@@ -314,6 +315,7 @@ function tipFor(trial, what, time) {
   if (what.check !== undefined) return checkTip(trial.checks[what.check]);
   if (what.story !== undefined) return [trial.story[what.story][2], seconds(trial.story[what.story][1])];
   if (what.alarm !== undefined) return [`${SIGNS[trial.alarms[what.alarm].kind]} ${trial.alarms[what.alarm].text}`];
+  if (isClients(trial, what.server)) return ["clients"];
   const now = serverAt(trial, what.server, time);
   const election =
     now.role === "candidate" &&
@@ -327,6 +329,8 @@ function tipFor(trial, what, time) {
 
 // --- keys and signs ---
 
+const RAFT = true; // marks the rows that only the picture of a Raft has
+
 const HELP = [
   ["← →, drag", "move; with shift, further"],
   ["+ −, wheel", "zoom"],
@@ -336,49 +340,41 @@ const HELP = [
   ["↑ ↓", "choose a server"],
   ["n p", "its next, previous message"],
   ["e", "equal steps, or true time"],
-  ["h", "heartbeats"],
-  ["l", "the logs of all servers"],
+  ["h", "heartbeats", RAFT],
+  ["l", "the logs of all servers", RAFT],
   ["/", "search; Enter for the next"],
   ["Esc", "close this; nothing marked"],
 ];
 const LEGEND = [
-  ["band leader", "leader: a high band"],
-  ["band candidate", "candidate: striped"],
-  ["band follower", "follower: a thin line"],
-  ["band unknown", "unknown: dots. Nothing has shown its role since it was started, or told of a newer term"],
+  ["band leader", "leader: a high band", RAFT],
+  ["band candidate", "candidate: striped", RAFT],
+  ["band follower", "follower: a thin line", RAFT],
+  ["band unknown", "unknown: dots. Nothing has shown its role since it was started, or told of a newer term", RAFT],
   ["band cut", "disconnected: hatched"],
-  ["sign vote", "RequestVote: broken line; a full dot where it returns: granted, an empty one: refused"],
-  ["sign entries", "AppendEntries with entries"],
-  ["sign heartbeat", "heartbeat: folded away at first"],
-  ["sign snapshot", "InstallSnapshot: wide"],
-  ["sign other", "another RPC"],
-];
-const NOTES = [
-  "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause",
-  "amber below a check: an attempt in vain, with the reason",
-  "✕  lost there",
-  "•  applied,  ▾  Start accepted,  ▪  printed, or a snapshot",
-  "small tick under a server: it saved its state",
-  "thin line under a server: a Call of its that has not returned yet",
-  "line above a server: a handler of its that has not returned yet",
-  "lab 3: a box is an operation of a client, filled if it writes; the green line is the order that the checker found",
-  "✖ failure, ◆ rule of the paper, ▲ data race, ≠ applied differently, ✕ no order of the operations continues",
+  ["sign vote", "RequestVote: broken line; a full dot where it returns: granted, an empty one: refused", RAFT],
+  ["sign entries", "AppendEntries with entries", RAFT],
+  ["sign heartbeat", "heartbeat: folded away at first", RAFT],
+  ["sign snapshot", "InstallSnapshot: wide", RAFT],
+  ["sign other", "another RPC", RAFT],
+  ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
+  ["", "amber below a check: an attempt in vain, with the reason"],
+  ["", "a dotted arrow: a reply; ✕  lost there"],
+  ["", "▪  printed"],
+  ["", "•  applied,  ▾  Start accepted,  ▪  on the band: a snapshot", RAFT],
+  ["", "small tick under a server: it saved its state"],
+  ["", "thin line under a server: a Call of its that has not returned yet"],
+  ["", "line above a server: a handler of its that has not returned yet"],
+  ["", "lab 3: a box is an operation of a client, filled if it writes; the green line is the order that the checker found", RAFT],
+  ["", "✖ failure, ▲ data race"],
+  ["", "◆ rule of the paper, ≠ applied differently, ✕ no order of the operations continues", RAFT],
 ];
 
-function fillHelp() {
+function fillHelp(trial) {
+  const applicable = (rows) => rows.filter(([, , isForRaft]) => trial.isRaft || !isForRaft);
+  const signs = applicable(LEGEND).map(([sign, words]) => make("li", {}, sign && make("span", { class: sign }), words));
   byId("keys").append(
-    make("div", {}, make("h2", {}, "Keys"), table(HELP)),
-    make(
-      "div",
-      {},
-      make("h2", {}, "Signs"),
-      make(
-        "ul",
-        { class: "plain" },
-        ...LEGEND.map(([sign, words]) => make("li", {}, make("span", { class: sign }), words)),
-        ...NOTES.map((note) => make("li", {}, note)),
-      ),
-    ),
+    make("div", {}, make("h2", {}, "Keys"), table(applicable(HELP))),
+    make("div", {}, make("h2", {}, "Signs"), make("ul", { class: "plain" }, ...signs)),
   );
 }
 
@@ -388,8 +384,7 @@ const CHUNK = 250; // lines in an element. The browser lays out only visible ele
 
 function fillText(trial) {
   const lines = asText(trial).map(
-    ({ time, server, text }) =>
-      `${(time / 1e6).toFixed(6).padStart(11)}  ${(server === NEVER ? "" : `server ${server}`).padEnd(10)}${text}`,
+    ({ time, who, text }) => `${(time / 1e6).toFixed(6).padStart(11)}  ${who.padEnd(10)}${text}`,
   );
   const chunks = [];
   for (let k = 0; k < lines.length; k += CHUNK) chunks.push(make("pre", {}, lines.slice(k, k + CHUNK).join("\n")));

@@ -378,7 +378,7 @@ function connectTools(picture) {
         "button",
         { "data-kind": kind, onclick: () => picture.toggle(picture.filter.kinds, kind), title: `${count} of them` },
         make("span", { class: `sign ${kind}` }),
-        names[kind],
+        names[kind] ?? methodOf(trial, trial.messages.kind.indexOf(kind)),
       ),
     );
   }
@@ -389,13 +389,14 @@ function connectTools(picture) {
         {
           "data-server": server,
           onclick: () => picture.toggle(picture.filter.servers, server),
-          title: `only messages of server ${server}`,
-          "aria-label": `only messages of server ${server}`,
+          title: `only messages of ${laneName(trial, server)}`,
+          "aria-label": `only messages of ${laneName(trial, server)}`,
         },
-        `${server}`,
+        isClients(trial, server) ? "clients" : `${server}`,
       ),
     );
   }
+  byId("term").parentElement.hidden = !trial.isRaft;
   byId("term").append(
     make("option", { value: "0" }, "all"),
     ...trial.terms.map((term) => make("option", { value: `${term}` }, `${term}`)),
@@ -545,7 +546,7 @@ function connectOverview(picture) {
 
 async function start() {
   const trial = prepare(JSON.parse(await unpacked("data")));
-  fillHelp();
+  fillHelp(trial);
   const picture = new Picture(trial);
   showHead(trial, (alarm) => {
     picture.toAlarm(alarm);

@@ -314,10 +314,11 @@ class _ReportingJournal(j.Journal):
         self._on_event = on_event
         self.count = 0  # of the events so far
 
-    def _add(self, kind: type[j.Event], *fields: Any) -> None:
-        super()._add(kind, *fields)
-        self.count += 1
-        self._on_event(self._new[-1] if self._new else self._kept[-1])
+    def _add(self, kind: type[j.Event], *fields: Any) -> j.Event | None:
+        if event := super()._add(kind, *fields):
+            self.count += 1
+            self._on_event(event)
+        return event
 
 
 def _owner_of(node: Node | None) -> Owner | None:

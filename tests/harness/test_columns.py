@@ -249,7 +249,7 @@ def test_last_option_shows_lines_before_first_broken_rule(trial: ColumnTrial) ->
 
 def test_reply_with_unknown_field_is_shown_unchanged(trial: ColumnTrial) -> None:
     trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, True))
-    assert "asks for votes -> 1: {'Term': 1, 'Agreed': True}" in re.sub(r"[|\s]+", " ", " ".join(trial.lines()))
+    assert "asks for votes -> 1: (Term=1, Agreed=True)" in re.sub(r"[|\s]+", " ", " ".join(trial.lines()))
 
 
 def test_index_in_unknown_field_is_omitted(trial: ColumnTrial) -> None:

@@ -42,5 +42,6 @@ LAB = Lab(
     harness_modules=("raft.api", "raft.config", "raft.persister"),
     hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    narrator=Lazy("labrun.labs.lab2.model.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

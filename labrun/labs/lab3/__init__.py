@@ -35,6 +35,7 @@ LAB = Lab(
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
     hunts=Lazy("labrun.labs.lab3.hunt:PLANS"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    narrator=Lazy("labrun.labs.lab2.model.narrator:RaftNarrator"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

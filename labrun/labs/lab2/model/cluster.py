@@ -87,6 +87,11 @@ class RaftCall(Call):
         return (self.previous or 0) + len(self.entries)
 
     @property
+    def asks_for_vote(self) -> bool:
+        """Whether this is likely to be a real RequestVote: it sets no field that may mark a PreVote."""
+        return self.kind == "vote" or (self.method.kind == "vote" and not self.args.says_more)
+
+    @property
     def is_unreadable(self) -> bool:
         """Whether a request of a leader may bring entries or a snapshot in fields that the rules do not know."""
         return self.args.says_more or (self.args.last is None and self.args.lastincludedindex is None)

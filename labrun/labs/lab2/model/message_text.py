@@ -1,72 +1,77 @@
-"""Describe requests and replies in a few words, for columns and pictures.
-
-A message is a dict of its decoded fields, including the zero values that were not sent. Any other value counts as a
-message without fields. labrun.labs.lab2.model.message_fields says by which names the paper's fields are recognised.
-"""
+"""Describe Raft's requests and replies in a few words."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from labrun.labs.lab2.model.message_fields import field_of, kind_of, number_of
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.message_fields.fields import parts_of_entry, plain_entry
+from labrun.labs.lab2.model.message_fields.names import meaning_of
 from labwatch.messages import shown_length
+from labwatch.views.narrator import method_name
 
 
-def describe_request(method: str, args: Any) -> str:
+def describe_request(call: RaftCall) -> str:
     """Say what a request is for, as in "entries 4 to 5 of term 2". A method that the paper lacks has only its name."""
-    kind = kind_of(method)
+    kind, args = call.method.kind, call.args
     if kind == "vote":
         return "asks for votes"
     if kind == "install":
-        last = field_of(args, "lastincludedindex")
-        return f"snapshot up to {last}" if type(last) is int else "snapshot"
-    if kind == "append":
-        entries = field_of(args, "entries", "unknown")
-        if not entries:
-            return "heartbeat"
-        if isinstance(entries, (list, tuple)):
-            return _describe_entries(entries, field_of(args, "prevlogindex"))
-    return method.rpartition(".")[2][:40]
+        return "snapshot" if args.lastincludedindex is None else f"snapshot up to {args.lastincludedindex}"
+    if kind == "append" and args.entries is not None:
+        return _describe_entries(call) if args.entries else "heartbeat"
+    return method_name(call)
 
 
-def describe_log_end(method: str, args: Any) -> str:
+def describe_log_end(call: RaftCall) -> str:
     """Say where a candidate's log ends, or after which entry the entries of a request belong. May return ""."""
-    kind = kind_of(method)
-    if kind == "vote" and (index := number_of(args, "lastlogindex")):
-        return f"(log ends at {index}{_of_term(number_of(args, 'lastlogterm'))})"
-    if kind == "append" and field_of(args, "entries") and (index := number_of(args, "prevlogindex")):
-        return f"after entry {index}{_of_term(number_of(args, 'prevlogterm'))}"
+    args = call.args
+    if (args.lastlogindex or 0) > 0:
+        return f"(log ends at {args.lastlogindex}{_of_term(args.lastlogterm)})"
+    if args.entries and (args.prevlogindex or 0) > 0:
+        return f"after entry {args.prevlogindex}{_of_term(args.prevlogterm)}"
     return ""
 
 
-def describe_reply(method: str, args: Any, reply: Any) -> str:
+def describe_reply(call: RaftCall) -> str:
     """Return "yes" or "no" for a vote, "ok" or "no" for entries, and "" if the reply's fields do not tell.
 
     A newer term in the reply is a refusal, as in "no, term 3".
     """
-    kind, term = kind_of(method), number_of(reply, "term")
-    if term > number_of(args, "term") > 0:
-        return f"no, term {term}"
+    kind, reply = call.method.kind, call.reply
+    if (reply.term or 0) > call.term > 0:
+        return f"no, term {reply.term}"
     if kind == "install":
         return "ok"
-    yes = field_of(reply, "votegranted" if kind == "vote" else "success")
-    if kind == "other" or type(yes) is not bool:
-        return ""
-    return ("yes" if kind == "vote" else "ok") if yes else "no"
+    if reply.votegranted is not None:
+        return "yes" if reply.votegranted else "no"
+    if reply.success is not None:
+        return "ok" if reply.success else "no"
+    return ""
 
 
-def _describe_entries(entries: list[Any] | tuple[Any, ...], previous: Any) -> str:
+def field_of_entry(call: RaftCall, place: int, name: str) -> Any:
+    """Return the "term" or "command" of an entry in AppendEntries, or None. The entry needs no class."""
+    parts, fields = parts_of_entry(call.entries[place]), call.method.args.entry
+    if fields is not None and fields.has(name):
+        return parts.get(fields.keys[name], fields.defaults.get(fields.keys[name]))
+    return next((value for key, value in parts.items() if meaning_of(key, "entry") == name), None)
+
+
+def _describe_entries(call: RaftCall) -> str:
     """Describe log entries by their terms and, if PrevLogIndex is known, their indices."""
-    count = shown_length(entries)
-    if type(previous) is not int:
+    previous, kept = call.previous, len(call.entries)
+    count = max(kept, shown_length([plain_entry(call.entries[-1])]))  # a stored journal has only the first entries
+    if previous is None:
         places = "entry" if count == 1 else f"{count} entries"
     else:
         places = f"entry {previous + 1}" if count == 1 else f"entries {previous + 1} to {previous + count}"
-    terms = sorted({term for entry in entries if (term := number_of(entry, "term"))})
+    ends = (field_of_entry(call, place, "term") for place in (0, -1 if count == kept else max(0, kept - 2)))
+    terms = sorted({term for term in ends if type(term) is int and term > 0})
     if len(terms) > 1:
-        return f"{places} of terms {terms[0]} to {terms[-1]}"
+        return f"{places} of terms {terms[0]} to {terms[1]}"
     return f"{places}{_of_term(terms[0] if terms else 0)}"
 
 
-def _of_term(term: int) -> str:
-    return f" of term {term}" if term else ""
+def _of_term(term: int | None) -> str:
+    return f" of term {term}" if term and term > 0 else ""

@@ -12,7 +12,6 @@ A mistake in the solution can make a field disagree. Then the field stays unknow
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import math
 from abc import ABC, abstractmethod
@@ -21,11 +20,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-import msgspec
-
-import labgob
 from labrun.labs.lab2.model.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
-from labrun.labs.lab2.model.message_fields.fields import Key
+from labrun.labs.lab2.model.message_fields.fields import Key, parts_of_entry
 from labwatch import journal as j
 from labwatch.trial_model import Call, PlainModel
 
@@ -273,7 +269,7 @@ class _OfLeaders(_Method):
             self.args.found |= {f"entry {name}": key for name, key in entries.found.items()}
 
     def _table_of_entries(self) -> _Table:
-        rows = [_parts(self.args["entries"][i][place]) for i, place in self._places]
+        rows = [parts_of_entry(self.args["entries"][i][place]) for i, place in self._places]
         entry = Fields(self.calls[0].sent.request.args_type, "append", self.args.found).entry
         if entry is not None:
             return _Table(rows, entry.defaults, entry.keys)
@@ -358,16 +354,6 @@ def _examine(kinds: dict[str, str], facts: _Facts) -> dict[str, _Method]:
             method = methods[name] = _OfLeaders(calls, kind, facts)
             method.recognise(votes)
     return methods
-
-
-def _parts(entry: Any) -> dict[Key, Any]:
-    """The fields of a log entry by name, or the elements of a tuple by position."""
-    if type(entry) is msgspec.Raw:
-        with contextlib.suppress(labgob.LabgobError):
-            entry = labgob.decode_plain(entry)
-    if type(entry) in (tuple, list):
-        return dict(enumerate(entry))
-    return entry if type(entry) is dict else {}
 
 
 def _is_command(started: Any, sent: Any) -> bool:

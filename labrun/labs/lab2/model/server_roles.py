@@ -1,21 +1,19 @@
-"""The roles and terms of servers, as the events of a journal show them.
+"""The roles and terms that servers are likely to have, as their messages and answers show them.
 
 - leader: the server has said so, or has sent AppendEntries or InstallSnapshot in its term.
 - candidate: it has sent RequestVote in its term, and nothing as leader.
 - follower: it has said that it is not the leader, or has replied in a term in which it did not ask for votes.
 - unknown: no such event since its start, or since a reply told a leader or candidate of a newer term.
 
-A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so. Fields are
-found by their names (labrun.labs.lab2.model.message_fields). RequestVote with other fields may be a PreVote, so it
-does not make its sender a candidate.
+A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Literal
 
-from labrun.labs.lab2.model.message_fields import field_of, may_be_prevote, number_of
+from labrun.labs.lab2.model.cluster import RaftCall
 
 Role = Literal["unknown", "follower", "candidate", "leader"]
 
@@ -24,7 +22,7 @@ Role = Literal["unknown", "follower", "candidate", "leader"]
 class Stretch:
     """A period in which a server has the same role and term."""
 
-    begin: float  # in the unit of the caller's times
+    begin: float  # s
     end: float
     role: Role = "unknown"
     term: int = 0  # 0: unknown
@@ -32,18 +30,35 @@ class Stretch:
 
 
 class ServerRoles:
-    """The roles of one server. The kinds of messages are those of message_fields.kind_of."""
+    """The roles of one server, from the time (s) `begin` on."""
 
-    def __init__(self) -> None:
+    def __init__(self, begin: float) -> None:
         self.stretches: list[Stretch] = []  # that have ended
-        self.start(0)
+        self.start(begin, None)
 
-    def start(self, time: float) -> None:
+    def start(self, time: float, incarnation: int | None) -> None:
         """Forget what the server has shown before a restart."""
         self.now = Stretch(time, time)
+        self._incarnation = incarnation  # 0 while the server is down
         self._term_since = self._asked = time
 
+    def is_of(self, incarnation: int) -> bool:
+        """Whether this instance is running. If the journal has dropped the start, the first instance that acts is."""
+        if self._incarnation is None:
+            self._incarnation = incarnation
+        return incarnation == self._incarnation
+
     def end(self, time: float) -> None:
+        """The server crashes, or the trial ends."""
+        if self._incarnation != 0:
+            self._close(time)
+            self._incarnation = 0
+
+    def at(self, time: float) -> Stretch | None:
+        """Return the stretch that lasts beyond a time, or else the one that ends then."""
+        return next((stretch for stretch in reversed(self.stretches) if stretch.begin <= time <= stretch.end), None)
+
+    def _close(self, time: float) -> None:
         if time > self.now.begin:
             self.now.end = time
             self.stretches.append(self.now)
@@ -51,35 +66,34 @@ class ServerRoles:
     def _become(self, time: float, role: Role, term: int, told: int = 0) -> None:
         now = self.now
         if (role, term, told) != (now.role, now.term, now.told):
-            self.end(time)
+            self._close(time)
             if term != now.term:
                 self._term_since = time
             self.now = Stretch(time, time, role, term, told)
 
-    def sends(self, time: float, kind: str, args: Any) -> None:
-        """The server sends a request to another server."""
-        now, term = self.now, number_of(args, "term")
+    def sends(self, time: float, call: RaftCall) -> None:
+        """The server sends a request."""
+        now, term = self.now, call.term
         if term == 0 or term < now.term:
             return  # sent late by a thread
-        if kind in ("append", "install"):
+        if call.kind in ("append", "install"):
             self._become(time, "leader", term)
-        elif kind == "vote" and not may_be_prevote(args) and (now.role, now.term) != ("leader", term):
+        elif call.asks_for_vote and (now.role, now.term) != ("leader", term):
             self._become(time, "candidate", term)
 
-    def replies(self, time: float, kind: str, args: Any, reply: Any) -> None:
+    def replies(self, time: float, call: RaftCall) -> None:
         """The server replies to a request of another server."""
-        if kind == "other" or (kind == "vote" and may_be_prevote(args)):
+        is_of_leader = call.kind in ("append", "install")
+        if not (is_of_leader or call.asks_for_vote):
             return
-        term, asked = number_of(reply, "term"), number_of(args, "term")
-        agrees = field_of(reply, "votegranted") is True or field_of(reply, "success") is True
-        if agrees:
-            term = max(term, asked)
-        if term > self.now.term or (term == self.now.term > 0 and (agrees or (kind != "vote" and term == asked))):
+        agrees = call.reply.votegranted or call.reply.success
+        term = max(call.reply.term or 0, call.term if agrees else 0)
+        if term > self.now.term or (term == self.now.term > 0 and (agrees or (is_of_leader and term == call.term))):
             self._become(time, "follower", term)
 
-    def is_told(self, time: float, reply: Any) -> None:
-        """The server gets a reply."""
-        now, term = self.now, number_of(reply, "term")
+    def is_told(self, time: float, term: int) -> None:
+        """The server gets a reply with this term."""
+        now = self.now
         if now.role in ("leader", "candidate") and term > max(now.term, now.told):
             self._become(time, "unknown", now.term, told=term)
 

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from labrun import HOME
+from labrun.labs.lab2.log_layout import Accepted, find_log
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch import picture
 from labwatch.picture import page, write
-from labwatch.picture.log_layout import Accepted, find_log
 from labwatch.state.recording import Change, Recording
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
 from staff.support import browser

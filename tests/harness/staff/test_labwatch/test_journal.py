@@ -207,7 +207,7 @@ def lost(*draws: int, reliable: bool = True, reordering: bool = False, break_it:
     net = MakeNetwork(Fixed(*draws), journal)
     journal.started(0, 1, ["end", "self"])
     journal.started(1, 1, ["x", "y"])
-    journal._ends["end"] = (0, 1, 1)
+    journal.made_end("end", 0, 1, 1)
     end = net.MakeEnd("end")
     net.Connect("end", 1)
     net.Enable("end", True)

@@ -7,17 +7,21 @@ import hashlib
 import json
 import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from html.parser import HTMLParser
 from typing import Any
 
+import msgspec
 import pytest
 
 import labgob
 from labrpc import Loss, Request
+from labrun.labs.lab2.model.narrator import RaftNarrator
+from labrun.labs.lab2.model.server_roles import Stretch
 from labwatch.journal import Event, Said, Took
 from labwatch.picture import MAX_DATA, ours, page
-from labwatch.picture.data import Attempt, Trial
+from labwatch.picture.data import Attempt, Head, Trial
+from labwatch.stored_journal import read_events
 from staff.support.observed_trial import BROKEN, REPOSITORY, ObservedTrial, observe_trial
 from support.fake_trial import FakeTrial
 
@@ -58,10 +62,21 @@ class PictureTrial(FakeTrial):
         return list(self.journal.lines(**self.header))
 
     def data(self) -> Trial:
-        return Trial(map(json.loads, self.lines()))
+        return trial_of(self.lines())
 
     def roles(self, server: int) -> list[str]:
-        return [f"{s.role} {s.term}" for s in self.data().lanes[server].roles.stretches]
+        return [f"{s.role} {s.term}" for s in stretches(self.data(), server)]
+
+
+def trial_of(lines: Iterable[str]) -> Trial:
+    first, *others = map(json.loads, lines)
+    head = msgspec.convert(first, Head)
+    return Trial(head, read_events(others, head.unsent), RaftNarrator)
+
+
+def stretches(trial: Trial, server: int) -> list[Stretch]:
+    """Return the roles of a server, with times in microseconds."""
+    return [Stretch(*rest) for of, *rest in trial.narration.picture_data()["stretches"] if of == server]
 
 
 def page_data(page: str) -> dict[str, Any]:
@@ -137,7 +152,7 @@ def test_role_of_a_leader_is_unknown_after_a_newer_term():
     fake.answers(call, term=5)
     fake.state(1, 5, False)
     assert fake.roles(0) == ["unknown 0", "leader 1", "unknown 1"]
-    assert [s.told for s in fake.data().lanes[0].roles.stretches] == [0, 0, 5]
+    assert [s.told for s in stretches(fake.data(), 0)] == [0, 0, 5]
     fake.state(0, 5, False)
     fake.journal.ended_trial()
     assert fake.roles(0)[-1] == "follower 5"
@@ -179,11 +194,12 @@ def test_lost_reply_reveals_role_unless_server_crashed():
     fake.answers(call, lost="reply dropped", Term=4, Success=True)
     call = fake.sends(0, 2, "AppendEntries", Term=4)
     fake.arrive(call)
+    fake.restart(2)
     fake.journal.ended(call, labgob.encode({"Term": 4, "Success": True}))
     fake.journal.lost(call, "server gone")
     fake.journal.ended_trial()
     assert fake.roles(1) == ["unknown 0", "follower 4"]
-    assert fake.roles(2) == ["unknown 0"]
+    assert fake.roles(2) == ["unknown 0", "unknown 0"]
 
 
 def test_vote_request_with_extra_field_makes_no_candidate():
@@ -203,10 +219,10 @@ def test_events_after_end_of_trial_are_not_drawn():
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFigure82C"])
 def test_drawn_leaders_of_reference_raft_match_getstate(test):
     w = observe_trial(RAFT, test, 3)
-    trial = Trial(map(json.loads, w.journal.lines()))
+    trial = trial_of(w.journal.lines())
     leads: dict[int, set[int]] = {}
     for lane in trial.lanes:
-        for s in lane.roles.stretches:
+        for s in stretches(trial, lane.server):
             if s.role == "leader":
                 leads.setdefault(s.term, set()).add(lane.server)
     assert leads
@@ -214,7 +230,7 @@ def test_drawn_leaders_of_reference_raft_match_getstate(test):
     said = [e for e in w.journal.events if isinstance(e, (Said, Took)) and e.leads]
     assert said
     for e in said:
-        now = [s for s in trial.lanes[e.server].roles.stretches if s.begin <= e.time * 1e6 + 1 <= s.end + 2]
+        now = [s for s in stretches(trial, e.server) if s.begin <= e.time * 1e6 + 1 <= s.end + 2]
         assert ("leader", e.term) in [(s.role, s.term) for s in now]
 
 
@@ -227,7 +243,7 @@ def test_election_lists_granted_refused_and_missing_votes():
     fake.answers(calls[0], Term=2, VoteGranted=True)
     fake.answers(calls[1], Term=2)
     fake.journal.lost(calls[2], "disabled")
-    [election] = fake.data().elections
+    [election] = fake.data().narration.picture_data()["elections"]
     assert (election.server, election.term) == (0, 2)
     assert [election.granted, election.refused, election.lost, election.waiting] == [[1], [2], [3], [4]]
 
@@ -237,7 +253,8 @@ def test_vote_in_an_unknown_field_is_not_a_refusal():
     fake.answers(fake.sends(0, 1, "RequestVote", Term=2, CandidateId=0), Term=2, Agreed=True)
     trial = fake.data()
     assert [m.answer for m in trial.messages] == [""]
-    assert (trial.elections[0].granted, trial.elections[0].refused) == ([], [])
+    [election] = trial.narration.picture_data()["elections"]
+    assert (election.granted, election.refused) == ([], [])
 
 
 @pytest.mark.parametrize(
@@ -340,9 +357,9 @@ def test_incomplete_journal_is_drawn_from_its_first_event():
     fake.journal.ended_trial()
     lines = fake.lines()
     del lines[1:7]  # the beginning, and the request
-    trial = Trial(map(json.loads, lines))
+    trial = trial_of(lines)
     assert trial.messages == []
-    assert [(s.role, s.term) for s in trial.lanes[0].roles.stretches] == [("unknown", 0), ("leader", 2)]
+    assert [(s.role, s.term) for s in stretches(trial, 0)] == [("unknown", 0), ("leader", 2)]
     assert trial.begin == 7000
 
 
@@ -365,7 +382,7 @@ def test_check_has_its_times_its_result_and_its_attempts():
 
 def test_checks_of_a_lab_test_show_what_it_waited_for():
     w = observe_trial(RAFT, "TestFailNoAgree2B", 1)
-    checks = Trial(map(json.loads, w.journal.lines())).checks
+    checks = trial_of(w.journal.lines()).checks
     assert [(check.name, check.verdict) for check in checks] == [
         ("one(10) on 5 servers", "passed"),
         ("checkOneLeader", "passed"),
@@ -380,7 +397,7 @@ def test_checks_of_a_lab_test_show_what_it_waited_for():
 
 def test_failed_check_lasts_until_the_failure():
     w = observe_trial(BROKEN / "needs_all_votes.py", "TestReElection2A", 1)
-    trial = Trial(map(json.loads, w.journal.lines()))
+    trial = trial_of(w.journal.lines())
     check = trial.checks[-1]
     assert (check.name, check.verdict, check.end) == ("checkOneLeader", "failed", trial.failed)
     assert check.result.startswith("expected one leader, got none")

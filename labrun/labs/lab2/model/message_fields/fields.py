@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import typing
 from collections import defaultdict
@@ -147,6 +148,22 @@ class Fields:
 _plain_decoder = functools.lru_cache(maxsize=64)(labgob.plain_decoder)  # each trial in virtual time has new classes
 
 
+def plain_entry(entry: Any) -> Any:
+    """Decode a log entry without its class, unless it is decoded already."""
+    if type(entry) is msgspec.Raw:
+        with contextlib.suppress(labgob.LabgobError):
+            return labgob.decode_plain(entry)
+    return entry
+
+
+def parts_of_entry(entry: Any) -> dict[Key, Any]:
+    """Return the fields of a log entry by name, or the elements of a tuple by position."""
+    entry = plain_entry(entry)
+    if type(entry) in (tuple, list):
+        return dict(enumerate(entry))
+    return entry if type(entry) is dict else {}
+
+
 def _named(meanings: dict[str, str], kind: str) -> dict[str, Key]:
     """Find the fields whose names tell their meaning. If several names have the same meaning, none of them counts."""
     taken = list(meanings.values())
@@ -161,6 +178,8 @@ def _named(meanings: dict[str, str], kind: str) -> dict[str, Key]:
 
 def _class_of_entries(cls: type, name: str) -> type | None:
     """The dataclass of the log entries in a field of AppendEntries, according to its annotation."""
+    if not dataclasses.is_dataclass(cls):
+        return None
     # Resolve this annotation only, which is fast, with a method's globals: a world's modules may be gone.
     fields = {c: vars(c).get("__dataclass_fields__", {}).get(name) for c in cls.__mro__}
     owner = [c for c, field in fields.items() if field is fields[cls]][-1]  # other classes inherit the field

@@ -79,7 +79,6 @@ _SENDERS = {
     "install": ("leader",),
     "install reply": ("follower",),
     "entry": ("log",),
-    "": ("candidate", "voter", "leader", "follower"),
 }
 """The words that may stand beside "term". LeaderTerm in a reply, for example, may repeat the request's term."""
 
@@ -97,7 +96,7 @@ def is_prevote(method: str) -> bool:
 
 @functools.lru_cache(maxsize=1024)
 def meaning_of(name: object, kind: str = "") -> str:
-    """The paper's name for a method, or for a field in a kind of message ("": in any), or "" if it has none."""
+    """The paper's name for a method, or for a field in a kind of message, or "" if it has none."""
     words = words_of(str(name))
     if any(words - {"current"} == {"term", sender} for sender in _SENDERS.get(kind, ())):
         return "term"

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value
+from labwatch.views.narrator import LogLayout
 
 
 class Accepted(NamedTuple):
@@ -20,15 +21,6 @@ class Accepted(NamedTuple):
     server: int
     term: int
     log_index: int
-
-
-class LogLayout(NamedTuple):
-    """The place of the log in a Raft."""
-
-    path: Path  # from the Raft to the list or dict
-    term: str | Key  # from an entry to its term
-    has_placeholder: bool  # whether the log begins with an item that stands for index 0 or for the snapshot
-    indices: list[tuple[Value, int]]  # entries as their leaders made them, with the indices that Start returned
 
 
 def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:

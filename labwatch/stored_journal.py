@@ -1,0 +1,140 @@
+"""Read the lines of a journal file of any release, and give back its events (schema: labwatch.journal).
+
+A submission may have written the file, so unknown and invalid lines are ignored. The file has no classes, and has
+shortened long values. So the messages get classes that list the fields which the file shows.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Annotated, Any, TypeVar
+
+import msgspec
+
+import labgob
+from labrpc import Request
+from labwatch import journal as j
+from labwatch.messages import stored_class
+
+MAX_SERVERS = 99
+MAX_TIME = 1e6  # s
+
+Unsent = Mapping[str, tuple[dict[str, Any], dict[str, Any]]]  # by method: the zero values of args and reply
+Server = Annotated[int, msgspec.Meta(ge=0, lt=MAX_SERVERS)]
+Count = Annotated[int, msgspec.Meta(ge=0, le=MAX_SERVERS)]
+
+_Struct = TypeVar("_Struct")
+_CLASSES = {name: kind for kind, name in j.KINDS.items()}
+
+
+class _Line(msgspec.Struct):
+    """An event of any kind, as in the file."""
+
+    n: int
+    t: float
+    kind: str
+    server: Annotated[int, msgspec.Meta(lt=MAX_SERVERS)] | None = None
+    incarnation: int = 0
+    first: Server = 0
+    servers: Count = 0
+    yes: bool = False
+    one: list[Server] = []
+    other: list[Server] = []
+    mode: str = ""
+    call: int = 0
+    to: Server = 0
+    method: str = ""
+    args: Any = None
+    reply: Any = None
+    ms: int = 0
+    why: str = ""
+    state: int = 0
+    snapshot: int = 0
+    digest: int = 0
+    index: int | None = None
+    command: Any = None
+    size: int = 0
+    term: int | None = None
+    leads: bool | None = None
+    check: int = 0
+    step: str = ""
+    text: str = ""
+    background: bool = False
+    thread: str = ""
+    what: str = ""
+    where: str = ""
+
+
+def decode_line(line: str) -> Any:
+    """Decode a line. Return None if it is not JSON."""
+    try:
+        try:
+            return msgspec.json.decode(line)
+        except msgspec.DecodeError:  # possibly an unpaired surrogate, which Python's JSON allows
+            whole = json.dumps(json.loads(line), ensure_ascii=False).encode(errors="replace")
+            return msgspec.json.decode(whole)
+    except (ValueError, RecursionError):
+        return None
+
+
+def converted(line: Any, struct: type[_Struct]) -> _Struct | None:
+    """Return a decoded line as a struct, or None if it has other fields or values."""
+    try:
+        return msgspec.convert(line, struct)
+    except msgspec.ValidationError:
+        return None
+
+
+def read_events(decoded_lines: Iterable[Any], unsent: Unsent) -> list[j.Event]:
+    """Return the events in the lines after the header. Their times never decrease."""
+    lines = [line for each in decoded_lines if (line := converted(each, _Line)) and _is_event(line)]
+    classes = _message_classes(lines, unsent)
+    events: list[j.Event] = []
+    time = 0.0
+    for line in lines:
+        kind = _CLASSES[line.kind]
+        time = max(time, min(line.t, MAX_TIME))
+        if line.reply is not None or kind is j.Delivered:
+            line.reply = _encoded(line.reply)
+        if kind is j.Sent:
+            args_class, reply_class = classes[line.method]
+            request = Request("", line.method, args_class, _encoded(line.args), reply_class, line.call)
+            events.append(j.Sent(line.n, time, line.server or 0, line.incarnation, line.call, line.to, request))
+        else:
+            events.append(kind(line.n, time, *(getattr(line, name) for name in kind.__struct_fields__[2:])))
+    return events
+
+
+def _is_event(line: _Line) -> bool:
+    """Whether the kind is known, and has the server that it needs. Only the sender of a Call may be a client."""
+    kind = _CLASSES.get(line.kind)
+    if kind is None:
+        return False
+    if line.server is None:
+        return not issubclass(kind, j.OfServer)
+    return line.server >= 0 or kind in (j.Sent, j.HeldBack, j.Delivered, j.Lost)
+
+
+def _message_classes(lines: Sequence[_Line], unsent: Unsent) -> dict[str, tuple[type, type]]:
+    """Return the classes of args and reply for each method."""
+    methods = {line.call: line.method for line in lines if line.kind == "sent"}
+    names: dict[str, tuple[dict[str, Any], dict[str, Any]]] = defaultdict(lambda: ({}, {}))
+    for line in lines:
+        if line.kind == "sent":
+            names[line.method][0].update(line.args if type(line.args) is dict else {})
+        elif type(line.reply) is dict and line.call in methods:
+            names[methods[line.call]][1].update(line.reply)
+    classes = {}
+    for method, (of_args, of_reply) in names.items():
+        zero_args, zero_reply = unsent.get(method, ({}, {}))
+        classes[method] = stored_class(of_args, zero_args), stored_class(of_reply, zero_reply)
+    return classes
+
+
+def _encoded(message: Any) -> bytes:
+    try:
+        return labgob.encode(message)
+    except labgob.LabgobError:  # nested too deeply
+        return b""
