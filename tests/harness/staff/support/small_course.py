@@ -25,7 +25,7 @@ class SmallCourse:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
         judge_at_once(monkeypatch)
-        monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A"])
+        monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
         monkeypatch.chdir(folder)
         self._capsys = capsys
         self.write("policy.toml", POLICY)

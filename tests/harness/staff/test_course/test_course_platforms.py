@@ -50,7 +50,7 @@ LATE = (3, 10)
 @pytest.fixture
 def policy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A policy with a single test, which belongs to the course."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestMine2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestMine2A": "2A"})
     (tmp_path / "test_mine.py").write_text(MINE)
     file = tmp_path / "policy.toml"
     file.write_text(
@@ -256,7 +256,7 @@ def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode:
 
 
 def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestMine2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestMine2A": "2A"})
     fatal = "def TestMine2A(make_config):\n    os.kill(os.getpid(), signal.SIGKILL)\n"
     header = "import os, signal, pytest\npytestmark = getattr(pytest.mark, '2A')\n"
     (tmp_path / "test_mine.py").write_text(header + fatal)
@@ -305,7 +305,7 @@ def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatc
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)
     monkeypatch.setattr("labgrade.base.paths.TESTS", tmp_path)
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestMine2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestMine2A": "2A"})
     out = tmp_path / "out"
     assert main(["grade", f"{tmp_path}/ann.py", "--sim", "--trials", "1", "--seed", "1", "--out", str(out)]) == 0
     assert grades_of(out)["ann"]["score"] == 10

@@ -149,7 +149,7 @@ def run_setup(programs: Path) -> subprocess.CompletedProcess[str]:
 def test_folder_of_an_earlier_zip_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It has no container.json."""
     judge_at_once(monkeypatch)
-    monkeypatch.setattr(autograder, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(autograder, "collect", lambda grading: {"TestInitialElection2A": "2A"})
     (tmp_path / "source/course").mkdir(parents=True)
     (tmp_path / "source/course/policy.json").write_text('{"mode": "sim", "trials": 2, "confirm": 3}')
     (tmp_path / "submission").mkdir()
@@ -259,7 +259,7 @@ def test_trials_in_real_time_fit_into_the_limits_of_the_container(
         return nullcontext(MagicMock(processes=MagicMock(grading=grading), run=run))
 
     monkeypatch.setattr(autograder, "open_batch", begin)
-    monkeypatch.setattr(autograder, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(autograder, "collect", lambda grading: {"TestInitialElection2A": "2A"})
     monkeypatch.setattr(autograder, "time", SimpleNamespace(monotonic=lambda: 7))
     assert autograder.main(tmp_path) == 0
     assert SECONDS < used[0] < 1200

@@ -23,7 +23,7 @@ QUICK, ALL = 16, 80  # seeds
 def test_each_student_gets_the_right_score_or_a_question(
     course: SmallCourse, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
-    monkeypatch.setattr(batch, "collect", lambda grading: list(TESTS))
+    monkeypatch.setattr(batch, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
     rng = random.Random(seed)
     truth = random_course(rng)
     course.write("policy.toml", POLICY)

@@ -222,7 +222,7 @@ def Make(peers, me, persister, applyCh):
 @pytest.mark.release
 def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """In the first test the lab's own checks accept a server that always leads, so it gets points without a Raft."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A", "TestReElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
     handed_in = tmp_path / "in"
     handed_in.mkdir()
     (handed_in / "honest.py").write_text((STYLES / "ticker.py").read_text())
@@ -243,7 +243,7 @@ def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 @pytest.fixture
 def one_test(monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade with the shortest test of the lab only."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
 
 
 def simulate_busy_machine(monkeypatch: pytest.MonkeyPatch, times: int) -> None:

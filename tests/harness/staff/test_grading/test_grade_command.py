@@ -140,7 +140,7 @@ def test_class_with_hostile_submissions_is_graded(tmp_path: Path, monkeypatch: p
 
     This is one test, because the grading takes a minute.
     """
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
     (tmp_path / "alice").mkdir()
     (tmp_path / "alice/raft.py").write_text((STYLES / "ticker.py").read_text() + 'open("settings.json").close()\n')
     (tmp_path / "alice/settings.json").write_text("{}")
@@ -235,7 +235,7 @@ def assert_costly_trials_are_skipped(out: Path) -> None:
 @pytest.fixture
 def one_test(monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade with the shortest test of the lab only."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
 
 
 @pytest.fixture
@@ -337,7 +337,7 @@ def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch
     """One of four trials fails."""
     judge_at_once(monkeypatch)
     tests = ["TestInitialElection2A", "TestReElection2A"]
-    monkeypatch.setattr(batch, "collect", lambda grading: tests)
+    monkeypatch.setattr(batch, "collect", lambda grading: {test: test[-2:] for test in tests})
     new_records = Run.new_records
 
     def fail_one(self: Run) -> Iterator[Record]:
@@ -359,7 +359,7 @@ def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch
 
 
 def test_lab_3_service_is_graded_with_its_own_raft(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestUnreliableOneKey3A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestUnreliableOneKey3A": "3A"})
     for name in ("fay", "gus"):
         shutil.copytree(REPOSITORY / "kvraft", tmp_path / f"{name}/kvraft", ignore=shutil.ignore_patterns("skeleton"))
         (tmp_path / name / "raft.py").write_text((STYLES / "conditions.py").read_text())

@@ -47,7 +47,7 @@ def TestElection2A(make_config):
 def one_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade with a single election, in the file test_election.py."""
     (tmp_path / "test_election.py").write_text(ELECTION)
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestElection2A": "2A"})
 
 
 @pytest.fixture

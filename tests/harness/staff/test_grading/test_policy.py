@@ -235,7 +235,7 @@ def test_late_penalty_is_applied_and_status_shows_progress(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     judge_at_once(monkeypatch)
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestX2A", "TestY2A", "TestZ2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestX2A": "2A", "TestY2A": "2A", "TestZ2A": "2A"})
     course = Course(tmp_path)
     course.hand_in("ann.py", GOOD)
     course.hand_in("bob.py", BAD)

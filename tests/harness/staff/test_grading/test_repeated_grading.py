@@ -63,13 +63,13 @@ def course(tmp_path: Path) -> Course:
 @pytest.fixture(autouse=True)
 def one_test(monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade with the shortest test, and do not collect the others: both take longer than running this one."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
 
 
 @pytest.fixture
 def two_tests(one_test: None, monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade with the two shortest tests."""
-    monkeypatch.setattr(batch, "collect", lambda grading: ["TestInitialElection2A", "TestReElection2A"])
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
 
 
 @pytest.mark.usefixtures("two_tests")

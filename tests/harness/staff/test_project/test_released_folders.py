@@ -30,6 +30,7 @@ from staff.support.small_course import SmallCourse
 
 RELEASED = Path(__file__).with_name("released")
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
+PARTS_OF_TESTS = dict.fromkeys(TESTS, "2A")
 BOB = "def Make(*a):\n    return 1\n"
 
 
@@ -54,7 +55,7 @@ def test_finished_grading_is_explained(released: Path, capsys: pytest.CaptureFix
 
 def test_interrupted_grading_is_continued_with_its_seed(released: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch)
-    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
     shutil.copyfile(SOLUTIONS / "styles/ticker.py", released / "ann.py")
     (released / "bob.py").write_text(BOB)
     out = released / "interrupted"
@@ -72,7 +73,7 @@ def course(
 ) -> SmallCourse:
     """The first of these releases confirmed two trials with three isolated ones. The second had `--confirm 1`."""
     course = SmallCourse(tmp_path, monkeypatch, capsys)
-    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
     with tarfile.open(RELEASED / f"{request.param}-course.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
     if request.param == "b7ef8d7":
@@ -153,7 +154,7 @@ def test_finished_course_gets_more_trials_and_another_test(
     course: SmallCourse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.copytree("finished", "out")
-    monkeypatch.setattr(batch, "collect", lambda grading: [*TESTS, "TestBasicAgree2B"])
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS | {"TestBasicAgree2B": "2B"})
     assert "earlier results" not in course.grade("--trials", "4", files="subs/*")
     assert [(t["passed"], t["trials"]) for t in course.grades()["ann"]["tests"]] == [(4, 4)] * 4
     assert course.scores()["ann"] == 40
@@ -181,7 +182,7 @@ def odd_course(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
     course = SmallCourse(tmp_path, monkeypatch, capsys)
-    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
     with tarfile.open(RELEASED / "odd-courses.tar.xz") as archive:
         archive.extractall(tmp_path, [x for x in archive if x.name.startswith(request.param)], filter="data")
     monkeypatch.chdir(request.param)
