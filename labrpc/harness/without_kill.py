@@ -14,18 +14,15 @@ are ended in clean-up (labrpc.harness.leaks).
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import threading
 from collections.abc import Sequence
-from typing import Any, NoReturn
+from typing import Any
 
-from labrpc.harness.leaks import Crashed, end_waits, threads_using
+from labrpc.harness.leaks import end_current_thread, end_waits, threads_using
 from labrpc.harness.persister import Persister
 
 __tracebackhide__ = True
-
-MAX_CAUGHT = 1000  # how often a thread may catch Crashed. Then it waits for ever, so that it uses no processor time.
 
 
 def has_kill(server: object) -> bool:
@@ -46,7 +43,6 @@ class Crasher:
         self._persister = persister
         self._arguments = [argument for argument in (ends, persister, *others) if argument is not None]
         self._test = threading.current_thread()  # may still use the object: pytest prints the arguments in a traceback
-        self._raised: collections.Counter[threading.Thread] = collections.Counter()  # how often, by thread
 
     def parts(self) -> list[object]:
         """Return the object and its attributes that have kept an argument. Others may belong to all servers."""
@@ -59,10 +55,10 @@ class Crasher:
         for part in parts:
             self._close_attributes(part)
         for end in self._ends:
-            end.carry = self._end_thread
+            end.carry = end_current_thread
         if self._persister is not None:
             for method in ("SaveRaftState", "SaveStateAndSnapshot"):
-                setattr(self._persister, method, self._end_thread)
+                setattr(self._persister, method, end_current_thread)
         end_waits(threads_using(parts))
 
     def _close_attributes(self, part: object) -> None:
@@ -72,19 +68,12 @@ class Crasher:
         def read(part: object, name: str) -> Any:
             if name.startswith("__") or threading.current_thread() is self._test:
                 return cls.__getattribute__(part, name)
-            self._end_thread()
+            end_current_thread()
 
         names = {"__module__": cls.__module__, "__qualname__": cls.__qualname__}
         with contextlib.suppress(Exception):  # built-in classes do not allow it, and the solution's may refuse
             closed = type(cls.__name__, (cls,), {"__slots__": (), "__getattribute__": read, **names})
             object.__setattr__(part, "__class__", closed)
-
-    def _end_thread(self, *_: object, **__: object) -> NoReturn:
-        thread = threading.current_thread()
-        self._raised[thread] += 1
-        if self._raised[thread] > MAX_CAUGHT:
-            threading.Event().wait()
-        raise Crashed
 
 
 def _attributes(part: object) -> list[object]:

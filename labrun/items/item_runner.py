@@ -247,6 +247,8 @@ class LabTestRunner(ItemRunner):
             for w in caught:
                 if w.category.__name__ in RECORDED_WARNINGS:
                     self.recorded_warnings[shown(f"{w.category.__name__}: {w.message}")] = w.category.__name__
+                elif w.category.__name__ == "SwallowedExitWarning":  # costs no points: isolated servers never get it
+                    self.remarks.append(shown(str(w.message)))
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
 
     def _run_and_check(self) -> None:

@@ -48,4 +48,4 @@ def _loggers() -> list[logging.Logger]:
 
 def _is_no_exit(record: logging.LogRecord) -> bool:
     """False for a pool's report of the SystemExit with which the harness ends a worker that has outlived Kill."""
-    return not (record.exc_info and record.exc_info[0] is SystemExit)
+    return not (record.exc_info and isinstance(record.exc_info[1], SystemExit))

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import contextlib
+import linecache
 import queue
+import sys
 import threading
 import time
+import warnings
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
 import pytest
 
 from labrpc.harness.frames import copy_frames
+from labrpc.harness.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
 from raft.api import ApplyMsg
 from raft.config import Trial
 
@@ -81,6 +87,7 @@ class Shared:
 
 
 SHARED = Shared()
+SHARED_LOCK = threading.Lock()
 
 
 def go(function: Callable[[], object]) -> threading.Thread:
@@ -168,24 +175,151 @@ def test_crash_leaves_objects_of_all_servers_alone(trial: Trial, rafts: list[Raf
         assert values == [7]
 
 
-def test_thread_that_catches_everything_stops_running(
-    trial: Trial, rafts: list[Raft], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("labrpc.harness.without_kill.MAX_CAUGHT", 5)
-    caught: list[BaseException] = []
+def swallows_in_except(rf, rounds):
+    while True:
+        try:
+            with SHARED_LOCK:
+                rf.sleeps()
+        except:  # noqa: E722
+            rounds.append(1)
+
+
+def swallows_in_suppress(rf, rounds):
+    while True:
+        with contextlib.suppress(BaseException):
+            rf.sleeps()
+        rounds.append(1)
+
+
+def swallows_in_a_wait(rf, rounds):
+    jobs = rf.jobs
+    while True:
+        try:
+            jobs.get()
+        except (KeyError, SystemExit):
+            rounds.append(1)
+
+
+def swallows_in_a_function(rf, rounds):
+    def step():
+        try:
+            rf.sleeps()
+        except BaseException:
+            rounds.append(1)
+
+    while True:
+        step()
+
+
+def raises_again(rf):
+    while True:
+        try:
+            rf.sleeps()
+        except BaseException:
+            for _ in range(20):
+                with contextlib.suppress(Exception):
+                    rf.sleeps()
+            raise
+
+
+def leaves_its_loop(rf):
+    while True:
+        try:
+            rf.sleeps()
+        except BaseException:
+            break
+    rf.sleeps()
+
+
+def tries_each_peer(rf):
+    for _ in range(7):
+        with contextlib.suppress(BaseException):
+            rf.sleeps()
+
+
+@pytest.mark.skipif(sys.gettrace() is not None, reason="the harness does not displace a debugger or coverage")
+@pytest.mark.parametrize(
+    ("loop", "handler"),
+    [
+        (swallows_in_except, "except:"),
+        (swallows_in_suppress, "with contextlib.suppress"),
+        (swallows_in_a_wait, "except (KeyError"),
+        (swallows_in_a_function, "except BaseException"),
+    ],
+)
+def test_thread_that_swallows_its_end_gets_one_warning_and_ends(trial, rafts, loop, handler):
+    rounds = []
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("default")
+        with trial.make_config(1) as cfg:
+            threads = [go(lambda: loop(rafts[0], rounds)) for _ in range(2)]
+            wait_until(lambda: loop is not swallows_in_a_wait or len(rafts[0].jobs.not_empty._waiters) == 2)
+            cfg.crash1(0)
+            assert all(map(has_ended, threads))
+    (warning,) = caught
+    assert warning.category is SwallowedExitWarning
+    assert linecache.getline(warning.filename, warning.lineno).strip().startswith(handler)
+    assert len(rounds) <= 2 * (MAX_ROUNDS + 1)
+    assert not SHARED_LOCK.locked()
+
+
+@pytest.mark.parametrize("loop", [raises_again, leaves_its_loop, tries_each_peer])
+def test_handler_that_lets_its_thread_end_gets_no_warning(trial, rafts, loop):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        with trial.make_config(1) as cfg:
+            thread = go(lambda: loop(rafts[0]))
+            cfg.crash1(0)
+            assert has_ended(thread)
+    assert caught == []
+
+
+def test_tasks_of_a_pool_that_each_swallow_once_get_no_warning(trial, rafts):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        with trial.make_config(1) as cfg, ThreadPoolExecutor(1) as pool:
+            tasks = [pool.submit(leaves_its_loop, rafts[0]) for _ in range(20)]
+            cfg.crash1(0)
+    assert all(isinstance(task.exception(), SystemExit) for task in tasks)
+    assert caught == []
+
+
+def test_thread_that_cannot_be_forced_out_stops_running(trial: Trial, rafts: list[Raft]) -> None:
     may_end = threading.Event()
 
     def stubborn() -> None:
         while not may_end.is_set():
-            try:
-                rafts[0].sleeps()
-            except BaseException as e:
-                caught.append(e)
+            with contextlib.suppress(BaseException):
+                while not may_end.is_set():
+                    with contextlib.suppress(BaseException):
+                        rafts[0].sleeps()
 
     with trial.make_config(1) as cfg:
         thread = go(stubborn)
         cfg.crash1(0)
         wait_until(lambda: copy_frames([thread.ident])[thread.ident or 0].f_code.co_qualname == "Condition.wait")
-        assert len(caught) in (5, 6)  # the crash also ends the thread's wait, if this has begun so soon
         may_end.set()
     assert has_ended(thread)
+
+
+@pytest.mark.skipif(sys.gettrace() is not None, reason="the harness does not displace a debugger or coverage")
+def test_clean_up_ends_a_thread_that_swallows_system_exit():
+    has_begun = threading.Event()
+
+    def stubborn():
+        while True:
+            with contextlib.suppress(BaseException):
+                has_begun.set()
+                time.sleep(0.001)
+
+    thread = go(stubborn)
+    has_begun.wait()
+    end_threads([thread], lambda: [thread] if thread.is_alive() else [])
+    assert has_ended(thread)
+
+
+def test_clean_up_waits_for_a_thread_with_its_own_stop():
+    thread = threading.Thread(target=time.sleep, args=(0.05,))
+    thread._stop = threading.Event()
+    thread.start()
+    assert wait_for_threads(lambda: [t for t in threading.enumerate() if t is thread], PATIENCE, PATIENCE) == []

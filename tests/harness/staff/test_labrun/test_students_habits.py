@@ -158,3 +158,45 @@ def test_hidden_run_does_not_stop_in_the_debugger():
     with no_output():
         exec("import pdb; pdb.set_trace(); pdb.Pdb().set_trace(); breakpoint()")
         assert not hasattr(getattr(sys.gettrace(), "__self__", None), "set_trace")
+
+
+SWALLOWS = """
+import threading, time
+
+class Raft:
+    def __init__(self, peers, me, persister, applyCh):
+        self.pause = 0.01
+        threading.Thread(target=self.ticker).start()
+
+    def ticker(self):
+        while True:
+            try:
+                time.sleep(self.pause)
+            except:
+                print("swallowed")
+
+    def GetState(self):
+        return 1, False
+
+    def Start(self, command):
+        return -1, 1, False
+
+Make = Raft
+"""
+
+
+@pytest.mark.parametrize("how", ["--sim", "--race", "--trials=1"], ids=["virtual", "race", "real"])
+def test_bare_except_gets_one_warning_with_its_line(lab, how):
+    lab.solution(SWALLOWS)
+    result = lab.run_quick("--raft=raft.py", "-kTestQuick", "-s", how)
+    result.assert_outcomes(passed=1)
+    shown = result.stdout.str()
+    assert shown.count("raft.py:13: SwallowedExitWarning") == 1
+    assert 0 < shown.count("swallowed") <= 3 * 3
+
+
+def test_bare_except_fails_the_test_if_warnings_are_errors(lab):
+    lab.solution(SWALLOWS)
+    result = lab.run_quick("--raft=raft.py", "-kTestQuick", "--sim", "-Werror:a handler swallows")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*raft.py:13. Write `except Exception:`*"])
