@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labrun.labs.lab2.hunt.plan import RaftPlan
 import gc
 import json
 import weakref
@@ -387,9 +388,9 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
     common, rare = (Arrival("vote", False, age, False) for age in (0, 2))
     usual, unusual = (Scenario("2A", servers, ()) for servers in (3, 5))
     varied: list[Scenario] = []
-    monkeypatch.setattr(search, "generate", lambda rng, part: usual)
+    monkeypatch.setattr(RaftPlan, "generate", lambda self, rng: usual)
     monkeypatch.setattr(Rounds, "draw", lambda self: usual)
-    monkeypatch.setattr(search, "vary", lambda rng, scenario: varied.append(scenario) or usual)
+    monkeypatch.setattr(RaftPlan, "vary", lambda self, rng, scenario: varied.append(scenario) or usual)
     monkeypatch.setattr(
         search,
         "execute",
