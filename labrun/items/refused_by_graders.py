@@ -6,9 +6,10 @@ Neither check starts a process, so both also work on Windows, which has no --iso
 from __future__ import annotations
 
 import contextlib
-import random
+import functools
 import sys
 from collections.abc import Iterator
+from typing import Any, NoReturn
 
 import pytest
 
@@ -28,6 +29,10 @@ START_UP = 0.05  # s in which a new server's threads create their classes; no el
 
 CHECKED_CLASSES = pytest.StashKey[set[str]]()  # the names of message classes
 CHECKED_SOLUTIONS = pytest.StashKey[set[Solution]]()
+
+
+class _Searched(Exception):
+    """Keeps the harness from starting a second server."""
 
 
 def warn_of_grading(item: pytest.Item, run: TrialRun) -> None:
@@ -74,24 +79,31 @@ def _is_in_module(cls: type) -> bool:
 
 def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
     """Start server `me` alone in a simulated world, and search the class there as its own process would."""
-    solution = run.solutions.base
-    world = World("receiver", fresh=[*LAB, solution.root, *solution.folders], keep=run.harness, stateless=STATELESS)
+    solutions = run.solutions
+    world = World("receiver", fresh=[*LAB, *solutions.folders], keep=run.harness, stateless=STATELESS)
     of_others = set(all_classes())
+    role = run.lab.subject.entry_points[0].role
+    is_missing = False
 
-    def start_and_search() -> bool:
-        labrpc, api, persister, time = map(world.import_module, ("labrpc", "raft.api", "raft.persister", "time"))
-        network = labrpc.MakeNetwork(random.Random(0))
-        peers = [network.MakeEnd(i) for i in range(servers)]
-        load_solution(world, solution).Make(peers, me, persister.Persister(), api.ApplyCh())
-        time.sleep(START_UP)
-        return find_class(world.import_module, cls.__module__, cls.__qualname__, ignore=of_others) is None
+    def start_first_server() -> None:
+        makers = solutions.makers(functools.partial(load_solution, world))
+
+        def make_and_search(peers: Any, first: int, *arguments: Any) -> NoReturn:
+            nonlocal is_missing
+            makers[role](peers, me, *arguments)
+            world.import_module("time").sleep(START_UP)
+            is_missing = find_class(world.import_module, cls.__module__, cls.__qualname__, ignore=of_others) is None
+            raise _Searched
+
+        harness = world.import_module(run.lab.harness)
+        harness.Trial.of(makers | {role: make_and_search}, "receiver", print, virtual=True).make_config(servers)
 
     with (
         replaced(sys, "path", [str(HOME), *sys.path]),
         no_output(),
-        importable(solution),
+        importable(solutions.base),
         world,
-        contextlib.suppress(Exception),  # a solution that cannot run in virtual time gets no warning
+        contextlib.suppress(Exception),  # also if the solution cannot run in virtual time: it gets no warning
     ):
-        return world.run(start_and_search)
-    return False
+        world.run(start_first_server)
+    return is_missing

@@ -15,12 +15,11 @@ from itertools import pairwise
 
 import pytest
 
-from labrpc.harness.failures import FailureKind, kind_of
+from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, message_of
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
 from labwatch.journal import Event, Failed, Sent, Took
-from raft.config import LabFailure
 
 __tracebackhide__ = True
 

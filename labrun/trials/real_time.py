@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from labrpc.harness.config import Config
 from labrun.solution import load
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import LabTest, TrialRun
@@ -26,7 +27,6 @@ from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.solution_logging import own_logging
 from labrun.watchers.standstills import noted_standstills
 from labwatch import RING, Journal
-from raft.config import Config
 
 __tracebackhide__ = True
 

@@ -15,6 +15,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
+from labrpc.harness.config import Config, Trial
+from labrpc.harness.observer import Observer
 from labrun.lab_files import harness_of
 from labrun.labs import part_in_name
 from labrun.labs.record import Lab
@@ -27,7 +29,6 @@ from labsim.race.report import Race
 from labwatch import Journal
 from labwatch.source import Source
 from labwatch.source.lines import CallSite
-from raft.config import Config, Observer, Trial
 
 if TYPE_CHECKING:
     from labwatch.state.recording import Part, Recording
@@ -98,10 +99,6 @@ class TrialRun(ABC):
         return self.solutions.lab
 
     @property
-    def solution(self) -> Solution:
-        return self.solutions.base
-
-    @property
     def service(self) -> Solution | None:
         return self.solutions.pieces[1] if len(self.solutions.pieces) > 1 else None
 
@@ -158,7 +155,7 @@ class TrialRun(ABC):
             self.record_journal(test, failure)
 
     def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
-        """Return the function that the harness calls for the solution's Make, StartKVServer or MakeClerk."""
+        """Return the function that the harness calls for an entry point of the solution."""
         return make
 
     def _make_trial(
@@ -169,10 +166,6 @@ class TrialRun(ABC):
         observer: Observer | None,
         virtual: bool = False,
     ) -> Any:
-        """Load the solution with `load`, and return a Trial of the harness for it."""
-        make = self._maker("raft", load(self.solution).Make)
-        if self.service is None:
-            return import_module("raft.config").Trial(make, self.streams, out, observer)
-        service = load(self.service)
-        start, clerk = self._maker("service", service.StartKVServer), self._maker("clerk", service.MakeClerk)
-        return import_module("kvraft.config").Trial(make, start, clerk, self.streams, out, observer, virtual)
+        """Load the solutions with `load`, and return a Trial of their lab's harness."""
+        makers = {role: self._maker(role, make) for role, make in self.solutions.makers(load).items()}
+        return import_module(self.lab.harness).Trial.of(makers, self.streams, out, observer, virtual=virtual)

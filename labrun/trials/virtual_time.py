@@ -22,6 +22,8 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labrpc.harness.config import TIME_LIMIT, Config
+from labrpc.harness.failures import LabFailure
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.threads import ThreadFacts
 from labrun import HOME, LAB
@@ -54,7 +56,6 @@ from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
 from labwatch import Journal
-from raft.config import TIME_LIMIT, Config, LabFailure
 
 if TYPE_CHECKING:
     from labrun.trials.trial_recorder import TrialRecorder
@@ -156,7 +157,7 @@ class VirtualTrial(WorldTrial):
             stateless=STATELESS,
             moved=MOVED,
             limit=TIME_LIMIT,
-            patience=Patience(PATIENCE, calls_into(self.solution, self.file), all_threads=True),
+            patience=Patience(PATIENCE, calls_into(self.solutions, self.file), all_threads=True),
             schedule=self.schedule,
             switch=SWITCH[self.schedule],
             wakeups=WAKEUPS,

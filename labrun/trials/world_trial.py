@@ -12,6 +12,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from operator import attrgetter
 from typing import Any, ClassVar
 
+from labrpc.harness.config import Config
 from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.debugger_calls import debugger_replaced
@@ -20,7 +21,6 @@ from labsim import World
 from labsim.scheduler.core import Schedule
 from labsim.scheduler.thread_exit import untraced
 from labwatch import RING, Journal
-from raft.config import Config
 
 __tracebackhide__ = True
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from types import FunctionType, ModuleType
 from typing import Any
 
-from raft.config import LabFailure
+from labrpc.harness.failures import LabFailure
 
 __tracebackhide__ = True
 

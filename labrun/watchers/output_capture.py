@@ -13,10 +13,10 @@ import sys
 from collections.abc import Callable
 from typing import Any, Self
 
+from labrpc.harness.observer import Observer
 from labrpc.harness.threads import server_at
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.watchers.frame_copies import drop_copies
-from raft.config import Observer
 
 
 class OutputCapture:

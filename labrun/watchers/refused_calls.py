@@ -10,8 +10,9 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, NoReturn
 
+from labrpc.harness.config import Trial
+from labrpc.harness.failures import LabFailure
 from labrun.watchers.debugger_calls import debugger_replaced
-from raft.config import LabFailure, Trial
 
 __tracebackhide__ = True
 

@@ -62,7 +62,9 @@ class Lab:
 
     def run(self, *args: object) -> pytest.RunResult:
         """Run the lab's own tests from this folder."""
-        return self._pytest(f"--rootdir={REPOSITORY}", f"-c={REPOSITORY}/pyproject.toml", f"{REPOSITORY}/tests", *args)
+        return self.run_as_given(
+            f"--rootdir={REPOSITORY}", f"-c={REPOSITORY}/pyproject.toml", f"{REPOSITORY}/tests", *args
+        )
 
     def run_quick(self, *args: object, source: str = QUICK_TEST, ini: str = "") -> pytest.RunResult:
         """Run short lab tests, with this folder as the project."""
@@ -70,9 +72,10 @@ class Lab:
         (self.pytester.path / "test_quick.py").write_text(source, "utf-8")
         settings = f"raft = {REPOSITORY}/raft/raft.py\n{ini}"
         (self.pytester.path / "pytest.ini").write_text(f"[pytest]\n{settings}", "utf-8")
-        return self._pytest(*args)
+        return self.run_as_given(*args)
 
-    def _pytest(self, *args: object) -> pytest.RunResult:
+    def run_as_given(self, *args: object) -> pytest.RunResult:
+        """Run pytest in this folder with exactly these arguments."""
         began = time.monotonic()
         done = run_module("pytest", *args)
         print(done.stdout, done.stderr)  # pytest shows it if the test fails

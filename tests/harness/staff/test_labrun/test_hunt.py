@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from labrun.labs.lab2.hunt.plan import RaftPlan
 import gc
 import json
 import weakref
@@ -25,6 +24,7 @@ from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
+from labrun.labs.lab2.hunt.plan import RaftPlan
 from labrun.labs.lab2.hunt.situations import Arrival
 from staff.support.paths import SOLUTIONS
 from support.fork_server import run_module

@@ -78,7 +78,9 @@ def test_deadlock_is_explained_with_its_line(lab, folder, how):
 
 
 def test_watch_shows_the_changes_with_their_lines(lab, folder):
-    run(lab, "--sim", "-k", "crash", "--watch=value").stdout.fnmatch_lines(["*server 2*value: '' -> 'one'*backup.py:44*"])
+    run(lab, "--sim", "-k", "crash", "--watch=value").stdout.fnmatch_lines(
+        ["*server 2*value: '' -> 'one'*backup.py:44*"]
+    )
 
 
 def test_files_give_their_tests_the_markers_of_the_parts(lab, folder):
