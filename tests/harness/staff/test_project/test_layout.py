@@ -1,9 +1,10 @@
-"""Tests of the rules for imports in docs/architecture.md, and that a wheel contains every package."""
+"""Tests of the rules for imports and for labs in docs/architecture.md, and that a wheel contains every package."""
 
 from __future__ import annotations
 
 import ast
 import graphlib
+import re
 import tomllib
 from collections import Counter
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.labs import LABS, PARTS, PIECES
 
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", "labgrade"]
 
@@ -74,6 +76,82 @@ def imported_by(module: str) -> Iterator[str]:
 
 
 IMPORTS = {module: set(imported_by(module)) for module in FILES}
+IMPORTS["labrun.labs.record"] = set()  # its annotations name the types of a lab's tools, which it never imports
+
+LAB_FOLDERS = [f"labrun.labs.{lab.name.replace(' ', '')}" for lab in LABS]
+LAB_PLACES = (*LAB_FOLDERS, *(lab.package for lab in LABS))
+ALIASES = ("moved_modules", "released_names", "old_releases")  # the modules that keep released names and data working
+WORDS_OF_LABS = re.compile(
+    "|".join(
+        [
+            *(rf"(?<![0-9]){part}\b|{re.escape(PARTS[part].file)}" for part in PARTS),
+            *(
+                rf"(?<!\w){entry.name}(?![\w ])|(?<= ){entry.name}\b"
+                for piece in PIECES
+                for entry in piece.entry_points
+            ),
+            *(rf"^{lab.package}$|(?<![\w-]){lab.package}[./]\w|{re.escape(lab.subject.option)}\b" for lab in LABS),
+            *map(re.escape, LAB_FOLDERS),
+        ]
+    )
+)
+"""The parts, entry points, packages and options of the labs. A sentence may begin with the verb "Make"."""
+
+
+def lies_in(module: str, packages) -> bool:
+    return any(f"{module}.".startswith(f"{package}.") for package in packages)
+
+
+def words_in_code(source: str | bytes) -> Iterator[str]:
+    """Yield the imports, names and strings of a module, without its comments and docstrings."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        match node:
+            case ast.ImportFrom(module=str(module)):
+                yield from (f"{module}.{alias.name}" for alias in node.names)
+            case ast.Name(id=word) | ast.Attribute(attr=word) | ast.alias(name=word):
+                yield word
+            case ast.Constant(value=str(text)) if node not in docstrings:
+                yield text
+            case ast.Constant(value=bytes(data)):
+                yield data.decode("latin-1")
+
+
+def test_only_its_own_places_name_a_lab() -> None:
+    machinery = [m for m in FILES if not lies_in(m, LAB_PLACES) and m != "labrun.labs" and not m.endswith(ALIASES)]
+    named = [
+        f"{module}: {word[:80]}"
+        for module in machinery
+        for word in words_in_code(FILES[module].read_bytes())
+        if WORDS_OF_LABS.search(word)
+    ]
+    assert not named
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "import kvraft",
+        "from raft.config import Config",
+        "from labrun.labs import lab3",
+        "module.MakeClerk",
+        "getattr(module, 'Make')",
+        "f'{name} offers no Make'",
+        "part == '2C'",
+        "HOME / 'raft/raft.py'",
+        "['--service', folder]",
+    ],
+)
+def test_each_way_to_name_a_lab_is_noticed(code: str) -> None:
+    assert any(map(WORDS_OF_LABS.search, words_in_code(code)))
+
+
+def test_lab_uses_only_the_labs_before_it() -> None:
+    for place, folder in enumerate(LAB_FOLDERS):
+        later = [*LAB_FOLDERS[place + 1 :], *(lab.package for lab in LABS[place + 1 :])]
+        own = [module for module in FILES if lies_in(module, [folder])]
+        assert not [(module, name) for module in own for name in IMPORTS[module] if lies_in(name, later)]
 
 
 def test_packages_import_only_those_above_them() -> None:
