@@ -66,8 +66,13 @@ def _parse(path: str, text: bytes) -> SourceFile:
 
 
 def short_name(path: str, others: Iterable[str]) -> str:
-    """Return a file's name, with as many of its folders as tell it apart from the other files."""
+    """Return a file's name, with as many of its folders as tell it apart from the other files.
+
+    A file in the current folder needs none.
+    """
     parts = PurePath(path).parts
+    if os.path.dirname(path) == os.getcwd():
+        return parts[-1]
     rivals = [PurePath(other).parts for other in others if other != path]
     for length in range(1, len(parts)):
         if all(rival[-length:] != parts[-length:] for rival in rivals):

@@ -38,6 +38,9 @@ class Inspector:
             return "opaque"
         return cls.shape
 
+    def length(self, container: object) -> int:
+        return self._class_of(container).container.__len__(container)  # type: ignore[no-any-return]
+
     def items(self, value: object, start: int = 0) -> list[Any]:
         """Return the items of a list from an index on, or the members of a set."""
         container = self._class_of(value).container

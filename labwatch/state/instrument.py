@@ -4,6 +4,7 @@
     self.log[i] = e           (x := self.log)[i] = e; _changed(x); del x
     self.log.append(e)        _called(x := self.log, "append", x.append(e), x := None)
     heappush(self.due, t)     _called(x := self.due, "heappush", heappush(x, t), x := None)
+    self.votes[t]             _called(x := self.votes, "__getitem__", x[t], x := None)     it may be a defaultdict
     if late: BODY             if late: _decided(self, True); BODY
                               else: _decided(self, False)
     c.wait_for(lambda: done)  c.wait_for(lambda: _waited(self, done))
@@ -23,13 +24,17 @@ import ast
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
+from labrpc.harness.source_files import name_of
 from labwatch.source.code import CHANGING_METHODS
 
 PREFIX = "_labsim_state_"  # of all added names. labsim.race.added_names hides those with `_labsim_`
 
+LOOKUP = "__getitem__"
+
+_RACE_DETECTORS_LOOKUP = "_labsim_get_item"
 _CHANGING_FUNCTIONS = {  # of their first argument
     "delattr", "heapify", "heappop", "heappush", "heappushpop", "heapreplace", "insort", "insort_left", "insort_right",
-    "setattr", "shuffle", "_labsim_delattr", "_labsim_setattr",
+    "setattr", "shuffle", "_labsim_delattr", "_labsim_setattr", _RACE_DETECTORS_LOOKUP,
 }  # fmt: skip
 _RACE_DETECTORS_CALL = "_labsim_call"  # `_labsim_call(x, "append", e)` stands for `x.append(e)`
 
@@ -64,7 +69,8 @@ class _Instrumenter(ast.NodeTransformer):
         outer, body = self._self, ast.Module(node.body, [])
         if not self._in_function:
             self._self = next((argument.arg for argument in (*node.args.posonlyargs, *node.args.args)), "")
-        uses = {type(name.ctx) for name in ast.walk(body) if isinstance(name, ast.Name) and name.id == self._self}
+        names = (name for name in ast.walk(body) if isinstance(name, ast.Name))
+        uses = {type(name.ctx) for name in names if name.id in (self._self, "super")}
         if uses != {ast.Load}:  # a hook must neither add a variable to a closure, nor read a deleted one
             self._self = ""
         self._visit_inside(body, in_function=True)
@@ -131,6 +137,15 @@ class _Instrumenter(ast.NodeTransformer):
             hook = _hook("wrote", _load(name), ast.Constant(attribute))
         return [ast.Expr(hook), ast.Delete([ast.Name(name, ast.Del())])]
 
+    def visit_Subscript(self, node: ast.Subscript) -> ast.AST:
+        """Looking up a key changes a defaultdict."""
+        self.generic_visit(node)
+        if not self._in_function or not isinstance(node.ctx, ast.Load) or isinstance(node.slice, ast.Slice):
+            return node
+        name = self._new_name()
+        container, node.value = node.value, ast.copy_location(_load(name), node.value)
+        return _reporting_call(node, name, container, LOOKUP)
+
     def visit_Call(self, node: ast.Call) -> ast.AST:
         self.generic_visit(node)
         if not self._in_function:
@@ -139,16 +154,22 @@ class _Instrumenter(ast.NodeTransformer):
         if called == "wait_for" and node.args and isinstance(node.args[0], ast.Lambda):
             self._report_predicate(node.args[0])
         name = self._new_name()
-        if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS:
+        if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS and self._is_super(node.func.value):
+            changed: ast.expr = _load(self._self)
+        elif isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS:
             changed, node.func.value = node.func.value, ast.copy_location(_load(name), node.func.value)
         elif called == _RACE_DETECTORS_CALL and (method := ast.literal_eval(node.args[1])) in CHANGING_METHODS:
-            called, changed, node.args[0] = method, node.args[0], _load(name)
+            called, changed = method, _load(self._self)
+            if not self._is_super(node.args[0]):
+                changed, node.args[0] = node.args[0], _load(name)
         elif called in _CHANGING_FUNCTIONS and node.args and not isinstance(node.args[0], ast.Starred):
             changed, node.args[0] = node.args[0], _load(name)
         else:
             return node
-        hook = _hook("called", _assign(name, changed), ast.Constant(called), node, _assign(name, ast.Constant(None)))
-        return _at(hook, node)
+        return _reporting_call(node, name, changed, LOOKUP if called == _RACE_DETECTORS_LOOKUP else called)
+
+    def _is_super(self, node: ast.expr) -> bool:
+        return bool(self._self) and isinstance(node, ast.Call) and name_of(node.func) == "super"
 
     def _report_predicate(self, predicate: ast.Lambda) -> None:
         if any(isinstance(name, ast.Name) and name.id == self._self for name in ast.walk(predicate.body)):
@@ -165,6 +186,12 @@ def _single_targets(targets: list[ast.expr]) -> Iterator[ast.expr]:
             yield from _single_targets(target.elts)
         else:
             yield target.value if isinstance(target, ast.Starred) else target
+
+
+def _reporting_call(node: ast.expr, name: str, changed: ast.expr, function: str) -> ast.expr:
+    """Report after an expression that `function` may have changed an object, which has a name meanwhile."""
+    hook = _hook("called", _assign(name, changed), ast.Constant(function), node, _assign(name, ast.Constant(None)))
+    return _at(hook, node)
 
 
 def _reporting_exceptions(body: list[ast.stmt]) -> list[ast.stmt]:

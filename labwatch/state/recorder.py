@@ -15,15 +15,16 @@ import functools
 import inspect
 import math
 import sys
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from types import FrameType, ModuleType
 from typing import Any, TypeVar, cast
 
 from labwatch import journal as j
 from labwatch.source import Line, Source
+from labwatch.source.code import Code
 from labwatch.state.inspection import Inspector
-from labwatch.state.instrument import PREFIX
+from labwatch.state.instrument import LOOKUP, PREFIX
 from labwatch.state.recording import Alias, Change, Decision, Origin, Owner, Part, Put, Raise, Recording
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Object, Value
@@ -64,6 +65,8 @@ class Recorder:
         self.recording = Recording(since, until)
         self._modules: set[str] = set()  # the solution's, by name
         self._source = source
+        code = Code(source)
+        self._fields_read = functools.cache(lambda line: dict.fromkeys(read[0] for read in code.variables_read(line)))
         self._lines: dict[tuple[int, int], Line] = {}  # by the id of the code and the offset of an instruction
         self._inspector = Inspector(self._modules.__contains__)
         self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
@@ -74,6 +77,7 @@ class Recorder:
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
         self._making: list[tuple[Owner, int]] = []  # with their threads; in lab 3, a service and then its Raft
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
+        self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
 
     def start(self, clock: Callable[[], float], thread: Callable[[], tuple[str, int]]) -> j.Journal:
@@ -164,6 +168,9 @@ class Recorder:
             self._is_on, self._next_switch = True, self.recording.until or math.inf
             for owner, made in list(self._running.items()):
                 self._follow(owner, made)
+        if self._is_on and isinstance(event, j.Failed | j.Crash | j.End):
+            for owner in list(self._running):
+                self._refresh(owner)
         if event.time > self._next_switch or isinstance(event, j.End):
             self._stop()
         elif isinstance(event, j.Crash):
@@ -188,7 +195,12 @@ class Recorder:
 
     def _called(self, target: object, function: str, result: Any, _: None) -> Any:
         node = self._nodes.get(id(target))
-        if node is not None and (node.shape != "object" or function.endswith("attr")):
+        if node is None:
+            return result
+        if function == LOOKUP:
+            if issubclass(type(target), defaultdict) and self._inspector.length(target) != len(node.seen):
+                self._compare(node, None)
+        elif node.shape != "object" or function.endswith("attr"):
             self._compare(node, None, type(target) is list and function in ("append", "extend"))
         return result
 
@@ -200,7 +212,9 @@ class Recorder:
     def _decided(self, target: object, outcome: bool) -> None:
         owner = _owner_of(self._nodes.get(id(target)))
         if owner is not None:
-            time, line, changes = self._now(), self._line(next(self._frames())), len(self.recording.changes)
+            line = self._line(next(self._frames()))
+            self._refresh(owner, line)
+            time, changes = self._now(), len(self.recording.changes)
             decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes)
             self.recording.decisions.append(decision)
 
@@ -219,6 +233,16 @@ class Recorder:
             self.recording.idle_writes[owner, line.file, line.number] = self._now(), line
 
     @_guarded
+    def _refresh(self, owner: Owner, *lines: Line) -> None:
+        """Record the changes that no hook has seen: in the fields that some lines read, or else in all."""
+        root, self._is_refreshing = self._nodes.get(id(self._running.get(owner))), True
+        if root is not None and not lines:
+            self._objects.refresh(root)
+        elif root is not None:
+            self._objects.glance(root, [name for line in lines for name in self._fields_read(line)])
+        self._is_refreshing = False
+
+    @_guarded
     def _raised(self) -> None:
         """Attach the state to the exception that is being handled, unless an inner block has done so."""
         error = sys.exception()
@@ -229,8 +253,11 @@ class Recorder:
         lines[0] = lines[0]._replace(number=error.__traceback__.tb_lineno)  # the frame has moved on to the hook
         variables = [{n: v for n, v in frame.f_locals.items() if not n.startswith("_labsim_")} for frame in frames]
         nodes = (self._nodes.get(id(value)) for names in variables for value in names.values())
+        owner = next((node.owner for node in nodes if node is not None and node.owner is not None), None)
+        if owner is not None:
+            self._refresh(owner, *lines)
         _attributes_of_error(error)[_RAISE] = Raise(
-            next((node.owner for node in nodes if node is not None and node.owner is not None), None),
+            owner,
             self._origin()._replace(stack=tuple(lines)),
             len(self.recording.changes),
             tuple({name: self._copy_variable(value) for name, value in names.items()} for names in variables),
@@ -281,7 +308,7 @@ class Recorder:
         self._aliases.setdefault((first, second), Alias(first, second, self._origin(), is_of_class))
 
     def _origin(self) -> Origin:
-        stack = () if self._is_copying else tuple(map(self._line, self._frames()))
+        stack = () if self._is_copying or self._is_refreshing else tuple(map(self._line, self._frames()))
         return Origin(self._now(), self._journal.count, *self._thread(), stack)
 
     def _now(self) -> float:

@@ -69,8 +69,10 @@ class Change:
         return str(self.path[0])
 
     def __str__(self) -> str:
-        """Describe the change without its origin, as in `votedFor: 0 -> -1`."""
+        """Describe the change without its origin, as in `vote: 0 -> -1`, or `vote = -1` for a first value."""
         name = path_text(self.path)
+        if self.old is ABSENT and not isinstance(self.path[-1], Key):
+            return f"{name} = {value_text(self.new)}"
         if self.start is None:
             return f"{name}: {value_text(self.old, 32)} -> {value_text(self.new, 32)}"
         before = self.length - len(self.new) + len(self.old)

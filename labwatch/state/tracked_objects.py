@@ -2,11 +2,14 @@
 
 After a hook has named an object that may have changed, only this object is compared with its last contents. An object
 is forgotten as soon as no field leads to it, so tracking keeps nothing alive: a finalizer may be a scheduling point.
+
+No hook sees a change that a library makes, or a call such as `add(x)` after `add = self.votes.add`. `refresh` finds
+these changes afterwards.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import compress, count
 from operator import is_, is_not
@@ -15,6 +18,8 @@ from typing import Any
 from labwatch.state.inspection import MAX_DEPTH, Inspector, Shape
 from labwatch.state.recording import Owner
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Value
+
+MAX_GLANCED = 16  # parts of a container that `glance` looks at
 
 Place = tuple[Owner, Path]
 OnChange = Callable[[Place, Any, Any, int | None, int], None]
@@ -76,6 +81,39 @@ class TrackedObjects:
         if parts_too:  # as after `table[key] += [item]`
             for part in self._inner_nodes(node):
                 self.compare(part)
+
+    def refresh(self, node: Node) -> None:
+        """Report the changes in an object and in its parts that no hook has named."""
+        self.compare(node)
+        if node.target is not None:  # a dict that has grown too large is forgotten
+            for part in self._inner_nodes(node):
+                self.refresh(part)
+
+    def glance(self, node: Node, names: Iterable[str] | None = None) -> None:
+        """Do a quick `refresh` of an object or of some attributes. Of a large container, only the end is examined."""
+        if node.shape == "object":
+            attributes = self._inspector.attributes(node.target)
+            for name in {**node.parts, **attributes} if names is None else names:
+                part, value = node.parts.get(name, ABSENT), attributes.get(name, ABSENT)
+                if type(part) is Node and part.target is value:
+                    self.glance(part)
+                elif part is not value:
+                    self._set(node, name, value)
+        elif not self._looks_unchanged(node):
+            self.refresh(node)
+        elif len(node.parts) <= MAX_GLANCED:
+            for part in self._inner_nodes(node):
+                self.glance(part)
+
+    def _looks_unchanged(self, container: Node) -> bool:
+        target, seen = container.target, container.seen
+        if self._inspector.length(target) != len(seen):
+            return False
+        if container.shape == "list":
+            start = max(0, len(seen) - MAX_GLANCED)
+            return all(map(is_, self._inspector.items(target, start), seen[start:]))
+        pairs = self._inspector.pairs(target) if len(seen) <= MAX_GLANCED else ()
+        return all(id(key) in seen and seen[id(key)][1] is value for key, value in pairs)
 
     def _compare_list(self, node: Node, known: int) -> None:
         items, seen = self._inspector.items(node.target, known), node.seen[known:]

@@ -43,7 +43,6 @@ from labwatch.state.recording import Change
 from labwatch.trial_model import Call, handlers_of
 from labwatch.views.default_narrator import narrator_for
 from labwatch.views.narrator import Narrator, fields_of_reply, method_name
-from labwatch.views.watched_fields import describe_change
 
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.
@@ -264,7 +263,7 @@ class _RowBuilder:
 
     def _add_change(self, change: Change) -> None:
         owner, line = change.owner, change.origin.line
-        text = _in_row(describe_change(change) + (f" ({line})" if line else ""))
+        text = _in_row(str(change) + (f" ({line})" if line else ""))
         if owner.part == "clerk":
             self._add(change, None, f"{owner}: {text}")
         else:

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from labwatch.state.recording import Change, Recording
-from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
+from labwatch.state.values import ABSENT, Key, Object, Path, Value
 
 MAX_SUGGESTIONS = 3
 
@@ -46,7 +46,7 @@ class Watch:
             if change.owner not in owners and change.owner.incarnation > 1:
                 lines.append(f"{start}  starts again")
             owners.add(change.owner)
-            lines.append(f"{start}  {describe_change(change)}" + (f"  in {line.function} ({line})" if line else ""))
+            lines.append(f"{start}  {change}" + (f"  in {line.function} ({line})" if line else ""))
         return lines
 
     def problems(self) -> list[str]:
@@ -68,13 +68,6 @@ class Watch:
             fields = sorted(name for name in names if "." not in name)
             found.append(f"the fields of the {'Raft' if part == 'raft' else part} are {', '.join(fields)}")
         return found
-
-
-def describe_change(change: Change) -> str:
-    """Such as `votedFor: 0 -> -1`, or `votedFor = -1` for the first value of a field."""
-    if change.old is not ABSENT or isinstance(change.path[-1], Key):
-        return str(change)
-    return f"{path_text(change.path)} = {value_text(change.new)}"
 
 
 def _parts_named(change: Change, steps: Steps) -> Iterator[Change]:

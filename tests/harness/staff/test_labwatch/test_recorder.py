@@ -21,8 +21,8 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
-from labwatch.state.recording import Owner, Recording
-from labwatch.state.values import Opaque, path_text
+from labwatch.state.recording import Owner, Recording, fields_after
+from labwatch.state.values import PRESENT, Opaque, path_text
 from raft.api import ApplyCh
 from staff.support.paths import SOLUTIONS
 from support.solutions import solutions
@@ -86,7 +86,7 @@ class Program:
         ("self.term = 0", []),
         ("self.term, self.role = 2, Role.LEADER", ["term: 0 -> 2", "role: Role.FOLLOWER -> Role.LEADER"]),
         ("setattr(self, 'term', 3)", ["term: 0 -> 3"]),
-        ("self.__vote = 1", ["_Server__vote: absent -> 1"]),
+        ("self.__vote = 1", ["_Server__vote = 1"]),
         ("del self.term", ["term: 0 -> absent"]),
         ("self.log.append(Entry(1))", ["log: 1 -> 2 items, adds [1] = Entry(term=1)"]),
         ("log = self.log\nlog += [Pair(1, 'x')]", ["log: 1 -> 2 items, adds [1] = Pair(term=1, command='x')"]),
@@ -100,12 +100,59 @@ class Program:
         ("self.seen.add(7)", ["seen[7]: absent -> present"]),
         ("[self.queue.appendleft(n) for n in [5]]", ["queue: 0 -> 1 items, adds [0] = 5"]),
         ("self.log = []\nheapq.heappush(self.log, 2)", ["log: 1 -> 0 items, removes [0]", "log: 0 -> 1 items, adds [0] = 2"]),
-        ("self.timer = threading.Lock()\nself.timer = threading.Event()", ["timer: absent -> <lock>", "timer: <lock> -> <Event>"]),
+        ("self.timer = threading.Lock()\nself.timer = threading.Event()", ["timer = <lock>", "timer: <lock> -> <Event>"]),
         ("self.log.append(self.log)", ["log: 1 -> 2 items, adds [1] = <list>"]),
     ],
 )  # fmt: skip
 def test_change_is_recorded(tmp_path: Path, body: str, changes: list[str]) -> None:
     assert Program(tmp_path, body).act() == changes
+
+
+CONTAINERS = """
+import operator
+class Log(list):
+    def add(self, item): super().append(item)
+class Table(dict):
+    def __missing__(self, key): return self.setdefault(key, 0)
+class Wrapped(collections.UserDict): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("made", "step", "has_line"),
+    [
+        ("collections.defaultdict(set)", "self.x[1].add(2)", True),
+        ("collections.defaultdict(lambda: collections.defaultdict(int))", "self.x[1][2] += 1", True),
+        ("collections.defaultdict(list)", "len(self.x[1])", True),
+        ("collections.Counter()", "self.x.update('aab')", True),
+        ("collections.OrderedDict(a=1)", "self.x.popitem()", True),
+        ("collections.deque([1, 2], 2)", "self.x.append(3)", True),
+        ("Log()", "self.x.add(1)", True),
+        ("Table()", "self.x[1]", True),
+        ("collections.defaultdict(list)", "[item for item in self.x[1]]", False),
+        ("Wrapped()", "self.x[1] = 2", False),
+        ("set()", "add = self.x.add; add(1)", False),
+        ("[[0]]", "operator.setitem(self.x[0], 0, 1)", False),
+        ("list(range(100))", "list.append(self.x, 1)", False),
+        ("0", "vars(self)['x'] = 1", False),
+        ("0", "for self.x in (1, 2): pass", False),
+    ],
+)
+def test_condition_sees_a_field_as_it_is(tmp_path, made, step, has_line):
+    body = f"self.x = {made}\n{step}\nif self.x: pass"
+    program = Program(tmp_path, body, CONTAINERS)
+    program.act()
+    changes = program.recording.changes[: program.recording.decisions[-1].changes]
+    assert fields_after(changes)["x"] == Inspector(lambda module: module == __name__).copy(program.server.x)
+    lines = {line.number - program.first_line for line in changes[-1].origin.stack if line.function == "act"}
+    assert lines == ({1} if has_line else set())
+
+
+def test_failure_sees_a_change_deep_in_a_long_list(tmp_path):
+    program = Program(tmp_path, "self.log = [Entry(0) for _ in range(50)]\nobject.__setattr__(self.log[3], 'term', 7)")
+    program.act()
+    program.journal.failed("no agreement", False)
+    assert str(program.recording.changes[-1]) == "log[3].term: 0 -> 7"
 
 
 def test_change_has_its_line_and_its_caller(tmp_path: Path) -> None:
@@ -189,7 +236,7 @@ def test_recorder_calls_no_code_of_the_solution(tmp_path: Path) -> None:
     with pytest.raises(ZeroDivisionError):
         program.act()
     assert list(map(str, program.recording.changes[-3:])) == [
-        "a.x: absent -> 1", "b: 1 -> 2 items, adds [1] = Spy()", "c[2]: absent -> 3",
+        "a.x = 1", "b: 1 -> 2 items, adds [1] = Spy()", "c[2]: absent -> 3",
     ]  # fmt: skip
     assert program.module.calls == []
 
@@ -267,6 +314,23 @@ def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_shar
     assert trial.recording.error is None
     assert len(trial.recording.changes) > 100
     assert traces[0] == traces[1]
+
+
+@pytest.mark.parametrize("race_share", [None, 0.02])
+def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, race_share):
+    text = (REPOSITORY / "raft/raft.py").read_text()
+    text = text.replace(
+        "self.peers = peers\n", "self.peers = peers; self.voters = __import__('collections').defaultdict(set)\n"
+    )
+    text = text.replace("self.votes += 1\n", "self.votes += 1; self.voters[args.Term].add(peer)\n")
+    (raft := tmp_path / "myraft.py").write_text(text)
+    trial = trial_of(raft, "TestInitialElection2A", race_share=race_share, window=Window())
+    trial.run()
+    voted = [change for change in trial.recording.changes if change.field == "voters" and change.new is PRESENT]
+    assert {change.origin.line.function for change in voted} == {"askForVote"}
+    source = trial.source()
+    assert all(source.has_run(line) for change in trial.recording.changes for line in change.origin.stack)
+    assert [source.has_run(source.head(name)) for name in ("RequestVote", "InstallSnapshot")] == [True, False]
 
 
 def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.MonkeyPatch) -> None:
