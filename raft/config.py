@@ -38,6 +38,7 @@ from labrpc.harness.persister import Persister
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import counted, short_repr
+from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
 from raft._harness.observed_raft import ObservedRaft, check_methods
 from raft._harness.services import Services, equal
@@ -106,6 +107,7 @@ class Config(shared.Config):
 
     def _prepare(self) -> None:
         self.rafts: list[Raft | None] = self._proxies  # None while a server is down
+        self.delays = Delays(self.net, self._endnames, self._note)
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._channels: list[ApplyCh] = []
@@ -331,6 +333,7 @@ class Config(shared.Config):
 
     def _release_threads(self) -> None:
         super()._release_threads()
+        self.delays.close()
         for channel in self._channels:
             channel.close()
 

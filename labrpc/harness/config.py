@@ -35,7 +35,6 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from labrpc.harness.cluster import Cluster
-from labrpc.harness.delays import Delays
 from labrpc.harness.group import Group
 from labrpc.harness.observer import Observer
 from labrpc.harness.trial import BaseTrial, Figures, Host, Makers
@@ -85,7 +84,6 @@ class Config(Cluster, Group):
         Cluster.__init__(self, trial)
         Group.__init__(self, self, n)
         self.groups: list[Group] = [self]
-        self.delays = Delays(self.net, self._endnames, self._note)
         self._passed = False  # whether the test reached `end` in time
         self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
         self._prepare()
@@ -156,10 +154,6 @@ class Config(Cluster, Group):
         self._observer.ended_trial()
         self._take_figures()
         self._end_all([kill for group in self.groups for kill in group._start_kills()])
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        self.delays.close()
 
     # --- groups and the network ---
 

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from labrun.hunt.plan import Plan
+    from labrun.isolated.judge.judge import Judge
     from labwatch.views.narrator import Narrator
 
 T = TypeVar("T")
@@ -114,6 +115,7 @@ class Lab:
     sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
+    judge: Lazy[type[Judge]] = Lazy("labrun.isolated.judge.judge:Judge")  # runs the harness with --isolate
     hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
     extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
     narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures

@@ -1,41 +1,42 @@
 """The judge of a trial: the harness runs in a simulated world here, and each server in its own process.
 
 Nothing of the submission is imported, executed or unpickled here. `Judge.trial` is the world's own Trial, with the
-judge as the host of its servers: `make` starts a process and returns a stand-in for the Raft, and the
-network hands requests to processes (labrun.isolated.judge.server_proxy).
+judge as the host of its servers: `create` starts a process and returns a stand-in for the server or client, and the
+network hands requests to processes (labrun.isolated.judge.server_proxy). A lab may have a subclass (`Lab.judge`).
 
 The world's clock is either virtual (labrun.isolated.judge.shared_clock) or follows real time
 (labrun.isolated.judge.real_clock). It also connects the judge with the server processes.
 
-- GetState, Start, Snapshot, CondInstallSnapshot, Kill and Make must return within 10 s. Otherwise the test fails, and
-  the failure shows what the server's threads are doing. An RPC handler may take as long as it likes, as in labrpc.
-- `crash1` ends the process at once. Later calls of the harness get the answers of a server that does not lead.
+- The solution's functions, Kill, and each call in the test's own thread must return within 10 s. Otherwise the test
+  fails, and the failure shows what the server's threads are doing. An RPC handler may take as long as it likes.
+- `crash1` ends the process at once, and with it the test's other threads that are calling the server.
 - A process that ends by itself, or sends anything but valid messages, fails the test (Died).
 
 The judge trusts no server process. It validates and shortens each message, and limits the data that it keeps for a
-process (labrun.isolated.judge.quota). A new leader must have been in contact with a majority
-(labrun.isolated.judge.election_check).
+process (labrun.isolated.judge.quota).
 
 Differences from servers in one process: a message class that a function defines anew in each call must not depend on
-the function's variables; a command on applyCh may have 64 KB, and a snapshot 1 MB. Any other message may have 8 MB in
-real time; in virtual time, all messages of a turn may have 32 MB (labrun.isolated.protocol.frames). A test that reads
-an attribute of a Raft gets a copy (labrun.isolated.protocol.attributes).
+the function's variables. A test passes plain values and client ends, and gets copies of results and attributes
+(labrun.isolated.protocol.attributes); an exception in a method fails the test. A result may have 64 KB, and a saved
+snapshot 1 MB. Any other message may have 8 MB in real time; in virtual time, all messages of a turn may have 32 MB
+(labrun.isolated.protocol.frames).
 """
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Collection, Sequence
-from typing import Any
+from typing import Any, ClassVar, NoReturn
 
 import msgspec
 
+from labrpc.harness.instance import Instance
 from labrun.isolated.judge.clock import Clock
-from labrun.isolated.judge.election_check import ElectionCheck
 from labrun.isolated.judge.reports import Reports
-from labrun.isolated.judge.server_proxy import Part, Server, Shared
+from labrun.isolated.judge.server_proxy import Handlers, Part, Server, Shared, process_of
 from labrun.isolated.judge.workers import Workers
 from labrun.isolated.protocol import frames as wire
+from labrun.solution.solutions import Solutions
 from labsim import World
 from labsim.scheduler.core import Scheduler
 
@@ -45,33 +46,57 @@ __tracebackhide__ = True
 class Judge:
     """Runs the harness of one trial in `world`, which must be open.
 
-    clock  makes the world's clock, given its scheduler
-    load   what server processes are told to load
-    trial  the arguments seed, out and observer of a raft.config.Trial
+    clock    makes the world's clock, given its scheduler
+    load     what server processes are told to load (`Judge.load`)
+    harness  the name of the module with the lab's Trial
+    trial    the arguments seed, out and observer of `Trial.of`
     """
 
-    def __init__(self, world: World, clock: Callable[[Scheduler], Clock], load: wire.Load, *trial: Any) -> None:
+    maker: ClassVar[str] = "labrun.isolated.server.maker:Maker"  # the class that makes the objects of a process
+    methods: ClassVar[tuple[str, ...]] = ("Kill",)  # that the harness calls. A process says at once which ones it has
+
+    def __init__(
+        self, world: World, clock: Callable[[Scheduler], Clock], load: wire.Load, harness: str, *trial: Any
+    ) -> None:
         self.world = world
         self.clock = clock(world.scheduler)
-        self.election = ElectionCheck(world.now)
         self._load = load
         self._ready: dict[int, Server] = {}  # processes whose server has not been made yet
         self._starts = itertools.count()
 
-        self.trial = self._make_trial(*trial)
-        self.reports = Reports(self.trial, world.now)
+        makers = {entry.role: _runs_elsewhere for source in load.sources for entry in source.piece.entry_points}
+        self.trial = world.import_module(harness).Trial.of(makers, *trial, virtual=self.clock.is_virtual, host=self)
+        self.reports = Reports(self.trial, world.now, self.name_of)
         self._shared = Shared(
             self.clock,
             Workers(world.scheduler),
             self.reports,
-            self.election,
             labrpc=world.import_module("labrpc"),
-            api=world.import_module("raft.api"),
+            crashed=world.import_module("labrpc.harness.leaks").Crashed,
         )
         world.scheduler.outside = self.clock
 
-    def _make_trial(self, *trial: Any) -> Any:
-        return self.world.import_module("raft.config").Trial(self._make, *trial, host=self)
+    @classmethod
+    def load(cls, solutions: Solutions) -> wire.Load:
+        """Return the message that lets a process load the solutions for this kind of judge."""
+        return wire.Load([wire.Source.of(solution) for solution in solutions], cls.maker, cls.methods)
+
+    # --- what a lab's subclass may change ---
+
+    @staticmethod
+    def name_of(number: int) -> str:
+        """Return the name of a process in messages."""
+        return str(Instance(number, 1))
+
+    def check_passed_trial(self) -> None:
+        """Raise LabFailure if the test has passed only because a process has lied."""
+
+    def _new_server(self, load: wire.Load) -> Server:
+        return Server(self._shared, load)
+
+    def _stand_in(self, role: str, process: Server, parts: list[Part]) -> Any:
+        """Return what the harness gets as the result of the solution's function, given the objects of its process."""
+        return parts[0] if parts else None
 
     # --- what the harness asks of its Host (labrpc.harness.trial) ---
 
@@ -82,29 +107,25 @@ class Judge:
         self.clock.begin_test()
         self.reports.begin_test()
 
-    def create(self, role: str, number: int, *args: Any) -> Any:
-        return self.trial.makers[role](*args)
+    def create(self, role: str, number: int, ends: Sequence[Any], *args: Any) -> Any:
+        process = self._ready.pop(number, None) or self._start(number)
+        if number < 0:  # a client has no index, and its persister stays empty
+            args = None, self.world.import_module("labrpc.harness.persister").Persister(), *args
+        return self._stand_in(role, process, process.make(role, ends, *args))
 
-    def service(self, rf: Part) -> Part:
-        return rf  # it hands requests to its process
+    def service(self, made: Part | None) -> Handlers | None:
+        return None if made is None else Handlers(made)
 
-    def _start(self, i: int) -> Server:
-        load = msgspec.structs.replace(self._load, me=i, seed=f"{self.trial.seed}:student:{i}:{next(self._starts)}")
-        self.election.started(i)
-        return Server(self._shared, load)
+    def _start(self, number: int) -> Server:
+        seed = f"{self.trial.seed}:student:{number}:{next(self._starts)}"
+        return self._new_server(msgspec.structs.replace(self._load, me=number, seed=seed))
 
-    def _make(self, peers: Sequence[Any], me: int, persister: Any, apply_channel: Any, /) -> Part:
-        return self._process_for(me).make(peers, persister, apply_channel)[0]
-
-    def _process_for(self, me: int) -> Server:
-        """Return a process whose server has not been made yet."""
-        return self._ready.pop(me, None) or self._start(me)
-
-    def crash(self, rf: Any) -> bool:
-        rf.server.end()
-        if not self.clock.is_virtual and rf.server.me not in self._ready:
+    def crash(self, made: Part) -> bool:
+        process = process_of(made)
+        process.end()
+        if not self.clock.is_virtual and process.me not in self._ready:
             # In real time, starting a process takes time: begin now, as most servers are started again.
-            self._ready[rf.server.me] = self._start(rf.server.me)
+            self._ready[process.me] = self._start(process.me)
         return True
 
     def places(self, threads: Collection[object]) -> list[str]:
@@ -124,3 +145,8 @@ class Judge:
                 connection.server.end()
             self._shared.workers.finish()
             self.world.scheduler.outside = None  # which refers to this object
+
+
+def _runs_elsewhere(*args: Any) -> NoReturn:
+    """Takes the place of the solution's functions in the judge's Trial, whose harness calls `Judge.create` instead."""
+    raise RuntimeError("with --isolate, only a server process can call a function of the solution")

@@ -6,7 +6,6 @@ from labrun.isolated.protocol.frames import FrameError
 
 MAX_CALLS = 10_000  # Calls and messages of all servers that are under way at once,
 MAX_BYTES = 256 << 20  # and the size of their requests and replies
-MAX_APPLIED = 256 << 20  # bytes of memory for all messages of a trial on applyCh, which Quota.apply estimates
 
 
 class Quota:
@@ -15,10 +14,9 @@ class Quota:
     def __init__(self) -> None:
         self._calls = 0
         self._bytes = 0
-        self._applied = 0
 
     def enter(self, size: int) -> None:
-        """A Call or a message for applyCh begins."""
+        """A Call or a request of the lab begins."""
         self._calls += 1
         self.grow(size)
         if self._calls > MAX_CALLS:
@@ -31,12 +29,6 @@ class Quota:
             raise FrameError(f"too much at once: {self._bytes} bytes are under way")
 
     def leave(self, size: int) -> None:
-        """A Call or a message for applyCh has ended."""
+        """A Call or a request of the lab has ended."""
         self._calls -= 1
         self._bytes -= size
-
-    def apply(self, size: int) -> None:
-        """The harness keeps a message for applyCh until the trial ends. Decoded, it may take 80 times its size."""
-        self._applied += 500 + 80 * size
-        if self._applied > MAX_APPLIED:
-            raise FrameError("more messages for applyCh than any test has commands")

@@ -9,13 +9,14 @@ from collections.abc import Callable
 from typing import Any
 
 import labgob
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import NoObserver
-from labrpc.harness.trial import Step, StepKind
+from labrpc.harness.trial import BaseTrial, Step, StepKind
 from labrun.isolated.protocol import frames as wire
 from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
 from labwatch.source.lines import CallSite, Line
-from raft.config import LabFailure, LeakWarning, Trial
 
 MAX_RACES = 1000  # of a trial
 
@@ -30,16 +31,15 @@ class RemoteTraceback(Exception):
     """The traceback of an exception in another process."""
 
 
-def server_name(me: int) -> str:
-    """Return the name of a process in messages. The processes of clerks have negative numbers."""
-    return f"server {me}" if me >= 0 else "a clerk"
-
-
 class Reports:
-    """Collects the reports of one trial, and passes its failures on to the harness. `now` is the world's clock."""
+    """Collects the reports of one trial, and passes its failures on to the harness.
 
-    def __init__(self, trial: Trial, now: Callable[[], float]) -> None:
+    `now` is the world's clock. `name_of` returns the name of a process in messages, given its number.
+    """
+
+    def __init__(self, trial: BaseTrial, now: Callable[[], float], name_of: Callable[[int], str]) -> None:
         self.observer = trial.observer or NoObserver()  # type: ignore[abstract]  # mypy wants code in its methods
+        self.name_of = name_of
         self.races: list[Race] = []
         self.locked_call: CallSite | None = None  # the first that a server has reported
         self.busy_loop: BusyLoop | None = None  # in the same way
@@ -65,7 +65,7 @@ class Reports:
         self.observer.died(me, frame.thread, frame.what, frame.where)
         failure = LabFailure(
             f"thread '{frame.thread}' died: {frame.what}",
-            f"{server_name(me)}, {frame.where}, at {self._now() - self._began:.2f} s",
+            f"{self.name_of(me)}, {frame.where}, at {self._now() - self._began:.2f} s",
             cause="memory" if frame.what.startswith("MemoryError") else "died",
         )
         failure.__cause__ = RemoteTraceback(frame.traceback)
@@ -73,7 +73,7 @@ class Reports:
 
     def warn(self, me: int, frame: wire.Complaint) -> None:
         """Repeat a warning of a server's process in this process."""
-        name = server_name(me)
+        name = self.name_of(me)
         category: Any = vars(builtins).get(frame.category)
         is_known = isinstance(category, type) and issubclass(category, Warning)
         warning: Warning = (category if is_known else UserWarning)(frame.message)
@@ -101,7 +101,7 @@ class Reports:
         """Print a line of a server's output."""
         self.observer.printed(me, line)
         encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
-        print(f"{server_name(me)}: {line}".encode(encoding, "backslashreplace").decode(encoding))
+        print(f"{self.name_of(me)}: {line}".encode(encoding, "backslashreplace").decode(encoding))
 
     def add_locked_call(self, me: int, frame: wire.LockedCall) -> None:
         self.locked_call = self.locked_call or CallSite(frame.method, Line(*frame.place), me, frame.locks)

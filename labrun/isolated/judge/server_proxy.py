@@ -1,24 +1,24 @@
 """The judge's proxy for a server process. It passes on questions of the harness and the network, and takes messages.
 
-The scheduler calls `Server.take` between two threads, so this method must not wait. It leaves each Call, and each
-message for applyCh, to a thread of the judge's world (labrun.isolated.judge.workers), which waits in the network or at
-the channel.
+The scheduler calls `Server.take` between two threads, so this method must not wait. It leaves each Call to a thread of
+the judge's world (labrun.isolated.judge.workers), which waits in the network.
 """
 
 from __future__ import annotations
 
 import functools
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import labgob
 import labrun.isolated.protocol.attributes  # noqa: F401 - registers the class of copies with labgob
+from labrpc.harness.failures import LabFailure
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
-from labrun.isolated.judge.election_check import ElectionCheck
 from labrun.isolated.judge.quota import Quota
-from labrun.isolated.judge.reports import Died, RemoteTraceback, Reports, server_name
+from labrun.isolated.judge.reports import Died, RemoteTraceback, Reports
 from labrun.isolated.judge.workers import Workers
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.frames import FrameError, sanitized
@@ -27,7 +27,6 @@ from labrun.record import CAUSES
 from labrun.solution.locate import SolutionError
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.simulated_thread import SimThread
-from raft.config import LabFailure
 
 __tracebackhide__ = True
 
@@ -37,7 +36,6 @@ MAX_LINES = 10_000  # that a server may print
 MAX_CLASSES = 100  # message classes of a server whose fields the judge keeps
 
 UNDECLARED = stand_in(wire.Declare(("", "a class that was not declared"), []))
-ANSWERS_OF_CRASHED: dict[str, Any] = {"GetState": (0, False), "Start": (-1, 0, False), "CondInstallSnapshot": False}
 
 
 @dataclass(slots=True)
@@ -56,9 +54,8 @@ class Shared:
     clock: Clock
     workers: Workers
     reports: Reports
-    election: ElectionCheck
     labrpc: Any  # the module, as the judge's world has it
-    api: Any  # raft.api, in the same way
+    crashed: type[BaseException]  # labrpc.harness.leaks.Crashed, in the same way
     quota: Quota = field(default_factory=Quota)
     transits: dict[Any, _Transit] = field(default_factory=dict)  # by labrpc.Request
     closed: bool = False  # whether the trial is over
@@ -89,19 +86,19 @@ class _Answer:
 
 
 class Server:
-    """One server, in a process of its own."""
+    """One server or client, in a process of its own. A lab's judge may use a subclass."""
 
     def __init__(self, shared: Shared, load: wire.Load) -> None:
         self.me = load.me
-        self.name = server_name(load.me)
+        self.name = shared.reports.name_of(load.me)
         self.made = False
         self.killed = False  # Kill has returned, so the process may end
         self.failure: LabFailure | None = None  # why its process was ended
-        self.observe: Callable[[wire.ServiceEvent], None] | None = None  # only in lab 3
-        self.peers: Sequence[Any] = ()
-        self.apply_channel: Any = None
+        self.peers: list[Any] = []  # its ends: those that it was made with, then those that the test has passed to it
+        self.methods = load.methods
         self.declared: dict[wire.Class, type] = {}  # stand-ins for the classes of its messages
         self._shared = shared
+        self._functions = {entry.role: entry.name for source in load.sources for entry in source.piece.entry_points}
         self._scheduler = shared.clock.scheduler
         self._persister: Any = None
         self._ids = itertools.count(1)
@@ -123,14 +120,15 @@ class Server:
         if isinstance(loaded, wire.Mistake):
             raise SolutionError(loaded.text)
 
-    def make(self, peers: Sequence[Any], persister: Any, apply_channel: Any, maxraftstate: int = -1) -> list[Part]:
-        self.peers, self._persister, self.apply_channel = peers, persister, apply_channel
+    def make(self, role: str, peers: Sequence[Any], me: int | None, persister: Any, *args: Any) -> list[Part]:
+        """Call the solution's function for a role (see wire.Make), and return what it has made. Raises LabFailure."""
+        self.peers, self._persister = list(peers), persister
         self.wait_until_loaded()
-        state, snapshot = persister.ReadRaftState(), persister.ReadSnapshot()
-        question = wire.Make(next(self._ids), len(peers), state, snapshot, maxraftstate)
-        answer = self._wait("Make", self._ask(question, wire.Done, wire.Raised))
+        function, state, snapshot = self._functions[role], persister.ReadRaftState(), persister.ReadSnapshot()
+        question = wire.Make(next(self._ids), role, len(peers), me, state, snapshot, self._box(function, args))
+        answer = self._wait(function, self._ask(question, wire.Done, wire.Raised))
         decode = functools.partial(wire.decode, wire.decoder(list[wire.Made]))
-        made: list[wire.Made] = self._value("Make", answer, decode)
+        made: list[wire.Made] = self._value(function, answer, decode)
         self.made = True
         return [Part(self, number, sanitized(part, self._private_folder)) for number, part in enumerate(made)]
 
@@ -140,26 +138,46 @@ class Server:
             self.end()  # it would not answer this either
             return
         try:
-            self.call("Kill")
+            self.call("Kill", (), {})
         except LabFailure as e:
             self._shared.reports.fail(e)
 
-    def call(self, method: str, *args: Any, part: int = 0, patient: bool = False) -> Any:
-        """Call a method of one of the server's objects. Raises LabFailure, but with `patient` not for a late answer."""
-        asked = self._shared.election.now()
-        question = wire.Ask(next(self._ids), method, wire.box(args, wire.MAX_FRAME), part)
-        asked_for = self._ask(question, wire.Done, wire.Raised)
+    def call(self, method: str, args: Sequence[Any], keywords: Mapping[str, Any], part: int = 0) -> Any:
+        """Call a method of one of the process's objects, and return a copy of its result.
+
+        Raises LabFailure. If the call may block, a failure is kept instead, and the calling thread ends.
+        """
+        boxes = self._box(method, tuple(args)), self._box(method, keywords) if keywords else b""
+        answer = self._ask(wire.Ask(next(self._ids), method, boxes[0], part, boxes[1]), wire.Done, wire.Raised)
         if method == "Kill":
-            self._kill = asked_for
-        if patient:
-            asked_for.wait(self._scheduler, patient=True)
-        answer = self._wait(method, asked_for)
-        if answer is None:
-            return ANSWERS_OF_CRASHED.get(method)
-        value = self._value(method, answer, wire.unbox)
-        if method == "GetState":
-            self._shared.election.said(self.me, value, len(self.peers), asked)
-        return value
+            self._kill = answer
+        if not self._may_block(method):
+            return self._result(method, answer)
+        answer.wait(self._scheduler, patient=True)
+        try:
+            result = self._result(method, answer)
+        except LabFailure as e:
+            self._shared.reports.fail(e)
+            raise self._shared.crashed from None
+        if self._shared.closed:
+            raise self._shared.crashed  # the test is over
+        return result
+
+    def _result(self, method: str, answer: _Answer) -> Any:
+        frame = self._wait(method, answer)
+        return self._answer_of_crashed(method) if frame is None else self._value(method, frame, wire.unbox)
+
+    def _box(self, method: str, arguments: object) -> bytes:
+        """Encode arguments for the process, which may use the ends among them from now on. Raises TypeError."""
+
+        def hand_over(end: Any) -> wire.End:
+            self.peers.append(end)
+            return wire.End(len(self.peers) - 1)
+
+        try:
+            return wire.box_exactly(wire.replace_each(self._shared.labrpc.ClientEnd, arguments, hand_over))
+        except labgob.LabgobError as e:
+            raise TypeError(f"with --isolate, {method} can get only plain values and client ends: {e}") from None
 
     def read(self, name: str, part: int) -> Any:
         """Return a copy of an attribute of one of the server's objects, or a function that calls its method.
@@ -175,8 +193,12 @@ class Server:
             case wire.Mistake(text=text):
                 raise AttributeError(text)
             case wire.Done(value=None):
-                return functools.partial(self.call, name, part=part)
+                return self.method(name, part)
         return self._value(f"reading {name}", answer.frame, wire.unbox, wire.MAX_ATTRIBUTE)
+
+    def method(self, name: str, part: int) -> Callable[..., Any]:
+        """Return a function that calls a method of one of the process's objects."""
+        return self.kill if name == "Kill" else lambda *args, **keywords: self.call(name, args, keywords, part)
 
     def describe_threads(self, unanswered: int = -1) -> wire.Threads | None:
         """Ask where the server's threads are. The judge remembers threads that wait for a lock which they hold."""
@@ -223,6 +245,31 @@ class Server:
         except FrameError as e:
             raise self.refuse(f"sent {e}") from None
 
+    # --- what a lab's subclass may change ---
+
+    def _may_block(self, method: str) -> bool:
+        """Whether the current thread's call may take longer than PATIENCE, as labrpc.harness.group allows."""
+        return method != "Kill" and self._scheduler.current is not self._scheduler.main
+
+    def _answer_of_crashed(self, method: str) -> Any:
+        """Return the result of a call into a process that the judge has ended, or end the calling thread."""
+        if method == "Kill":
+            return None
+        if self._may_block(method):
+            raise self._shared.crashed
+        raise RuntimeError(f"{method} of {self.name} cannot be called, because the test has crashed this instance")
+
+    def _heard_from(self, other: int) -> None:
+        """A request or a reply of the server or client with this number has arrived."""
+
+    def _take_lab_request(self, request: wire.LabRequest) -> None:
+        """Let a worker answer a request. This method must not wait. Raises FrameError."""
+        raise FrameError("a LabRequest, which no process of its kind may send")
+
+    def _take_lab_event(self, frame: wire.LabEvent) -> None:
+        """Take note of an event. This method must not wait. Raises FrameError."""
+        raise FrameError("a LabEvent, which no process of its kind may send")
+
     # --- what the network asks ---
 
     def handle(self, request: Any) -> bytes | None:
@@ -232,7 +279,7 @@ class Server:
         if transit is None:  # the network has lost the Call before this thread could run
             return None
         call = transit.call
-        shared.election.reached(self.me, transit.caller)
+        self._heard_from(transit.caller)
         question = wire.Handle(next(self._ids), call.svc_meth, call.args_type, call.request, call.reply_type)
         answer = self._ask(question, wire.Done, wire.Mistake)
         answer.wait(self._scheduler, patient=True)
@@ -265,24 +312,10 @@ class Server:
             self._connection.send(wire.Mistake(call.id, shown(str(mistake), 5 * MAX_TEXT)))
         else:
             if reply is not None:
-                shared.election.reached(self.me, call.end)
+                self._heard_from(end._servername)
             self._connection.send(wire.Done(call.id, reply))
         finally:
             shared.quota.leave(shared.transits.pop(request).size)
-
-    def _deliver(self, put: wire.Put, message: Any) -> None:
-        """Put a message on applyCh, and tell the process when the service has taken it."""
-        if self._shared.closed:
-            return
-        taken: bytes | None = b""
-        try:
-            self.apply_channel.put(message, timeout=put.timeout)
-        except Exception as e:  # the world's own queue.Full
-            if type(e).__name__ != "Full":
-                raise
-            taken = None
-        self._shared.quota.leave(0)
-        self._connection.send(wire.Done(put.id, taken))
 
     # --- how its process ends ---
 
@@ -335,14 +368,10 @@ class Server:
             case wire.Declare():
                 if len(self.declared) < MAX_CLASSES:
                     self.declared[frame.about] = stand_in(frame)
-            case wire.Put():
-                if self.apply_channel is None:
-                    raise FrameError("a message for applyCh before Make was called")
-                shared.workers.run(functools.partial(self._deliver, frame, self._message(frame)))
-            case wire.Took() | wire.Applied() | wire.MadeSnapshot():
-                if self.observe is None:
-                    raise FrameError(f"a {type(frame).__name__}, which only a server of lab 3 may send")
-                self.observe(frame)
+            case wire.LabRequest():
+                self._take_lab_request(frame)
+            case wire.LabEvent():
+                self._take_lab_event(frame)
             case wire.Printed():
                 self._lines += 1
                 if self._lines <= MAX_LINES:
@@ -364,16 +393,6 @@ class Server:
                     report: Any = shared.reports.thread_died if isinstance(frame, wire.Died) else shared.reports.warn
                     shared.workers.run(functools.partial(report, self.me, frame))
 
-    def _message(self, put: wire.Put) -> Any:
-        quota = self._shared.quota
-        quota.enter(0)
-        quota.apply(len(put.command if put.odd is None else put.odd))
-        if put.odd is not None:
-            return wire.Foreign(shown(put.odd))
-        command = wire.unbox_command(put.command)
-        snapshot = put.snapshot_valid, put.snapshot, put.snapshot_term, put.snapshot_index
-        return self._shared.api.ApplyMsg(put.command_valid, command, put.command_index, *snapshot)
-
     def _save(self, frame: wire.Save) -> None:
         """Save without the persister's lock: no thread runs meanwhile, so none can see half of it."""
         persister = self._persister
@@ -387,27 +406,32 @@ class Server:
 
 
 class Part:
-    """The judge's proxy for an object with RPC handlers in a server process: a Raft, or in lab 3 a server."""
+    """The judge's stand-in for an object in a server process. Its methods run there, and its attributes are copies."""
 
-    rf: Part  # of a server of lab 3
-
-    def __init__(self, server: Server, number: int, made: wire.Made) -> None:
-        self.server = server
-        self._number = number
-        self.name = made.service
-        self._repr = made.shown
-        self._methods = made.methods
+    def __init__(self, process: Server, number: int, made: wire.Made) -> None:
+        self._lab_process = process
+        self._lab_number = number
+        self._lab_made = made
 
     def __repr__(self) -> str:
-        return self._repr
-
-    def dispatch(self, request: object) -> bytes | None:
-        """Run a handler in the process. The network uses this object like a labrpc.Service."""
-        return self.server.handle(request)
+        return self._lab_made.shown
 
     def __getattr__(self, name: str) -> Any:
-        if name in self._methods:
-            return self.server.kill if name == "Kill" else functools.partial(self.server.call, name, part=self._number)
-        if name in wire.METHODS or name.startswith("__"):
-            raise AttributeError(f"{self.name!r} object has no attribute {name!r}")
-        return self.server.read(name, self._number)
+        if name in self._lab_made.methods:
+            return self._lab_process.method(name, self._lab_number)
+        if name in self._lab_process.methods or name.startswith("__"):
+            raise AttributeError(f"{self._lab_made.service!r} object has no attribute {name!r}")
+        return self._lab_process.read(name, self._lab_number)
+
+
+def process_of(part: Part) -> Server:
+    """Return the process of a stand-in. An attribute of this name would hide the solution's own."""
+    return part._lab_process
+
+
+class Handlers:
+    """The RPC handlers of an object in a server process. The network uses them like a labrpc.Service."""
+
+    def __init__(self, part: Part) -> None:
+        self.name = part._lab_made.service
+        self.dispatch = process_of(part).handle

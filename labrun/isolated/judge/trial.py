@@ -13,14 +13,14 @@ from typing import Any
 
 import msgspec
 
+from labrpc.harness.config import TIME_LIMIT, Config
+from labrpc.harness.failures import LabFailure
 from labrun import HOME, LAB
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.launcher import Launcher, Start
 from labrun.isolated.judge.real_clock import RealClock
-from labrun.isolated.judge.service_judge import ServiceJudge
 from labrun.isolated.judge.shared_clock import SharedClock
-from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.processor import one_core
 from labrun.isolated.protocol.turns import Begin
 from labrun.trials.busy_machine import TooBusy as TooBusy
@@ -35,7 +35,6 @@ from labsim.modules.importer import Compiler
 from labsim.race.report import group_by_line
 from labsim.scheduler.core import NO_LATENCY, Scheduler
 from labwatch import Journal
-from raft.config import TIME_LIMIT, Config, LabFailure
 
 __tracebackhide__ = True
 
@@ -66,7 +65,6 @@ class IsolatedTrial(WorldTrial):
 
     judge: Judge | None = None  # while its servers run
     _observer: Journal | None = None
-    _unelected: LabFailure | None = None
 
     def execute(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises."""
@@ -77,10 +75,10 @@ class IsolatedTrial(WorldTrial):
                     return self.make_config(world, *args, **kwargs)
 
                 world.run(self._load_test(world, test), make_config)
+                if self.judge is not None:
+                    self.judge.check_passed_trial()
         except Endless as e:
             raise LabFailure("test took longer than 120 seconds", str(e), kind="no progress") from None
-        if self._unelected is not None:
-            raise self._unelected
 
     @contextmanager
     def world(self, compiler: Compiler | None = None) -> Iterator[World]:
@@ -110,18 +108,22 @@ class IsolatedTrial(WorldTrial):
 
     def make_config(self, world: World, *args: Any, **kwargs: Any) -> Config:
         """Start the servers."""
-        judge = ServiceJudge if self.service else Judge
-        self.judge = judge(world, self._clock, self._begin.load, self.streams, self.out, self._observer)
+        trial = self.streams, self.out, self._observer
+        self.judge = self._judge_class(world, self._clock, self._begin.load, self.lab.harness, *trial)
         self.trial = self.judge.trial
         config: Config = self.judge.trial.make_config(*args, **kwargs)
         return config
+
+    @property
+    def _judge_class(self) -> type[Judge]:
+        return self.lab.judge.load()
 
     @contextmanager
     def _processes(self) -> Iterator[None]:
         """Prepare for starting server processes. In virtual time, they share a processor core with the judge."""
         self._begin = Begin(
             os.fsencode(os.getcwd()),
-            msgspec.structs.replace(wire.Load.of(*self.solutions), is_repetition=self.is_repetition),
+            msgspec.structs.replace(self._judge_class.load(self.solutions), is_repetition=self.is_repetition),
             now=0,
             schedule=self.schedule,
             race_share=self.race_share,
@@ -137,7 +139,6 @@ class IsolatedTrial(WorldTrial):
         return SharedClock(scheduler, _launcher(virtual=True), self._begin)
 
     def _keep_findings(self, judge: Judge) -> None:
-        self._unelected = judge.election.failure
         self.findings.races = group_by_line(judge.reports.races)
         self.findings.busy_loop = judge.reports.busy_loop
         self.findings.self_deadlocks = judge.reports.self_deadlocks

@@ -1,4 +1,4 @@
-"""A pool of threads in the judge's world. They carry the Calls and applyCh messages of the server processes."""
+"""A pool of threads in the judge's world. They carry the Calls and other requests of the server processes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Copies of a Raft's attributes, for a course's own test that reads them, as in `cfg.rafts[0].log[-1].Term`.
+"""Copies of a server's attributes and results, for a test that reads them, as in `cfg.servers[0].log[-1].Key`.
 
 The judge has no class of the submission. So a server process sends plain data, and a Copy for each other object.
 """
@@ -39,7 +39,7 @@ class Copy:
         return hash(self.Repr)
 
     def __enter__(self) -> None:
-        """Do nothing, so that a test can write `with rf.mu:`. The server's lock is not taken."""
+        """Do nothing, so that a test can write `with server.mu:`. The server's lock is not taken."""
 
     def __exit__(self, *error: object) -> None: ...
 

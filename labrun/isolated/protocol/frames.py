@@ -12,7 +12,7 @@ after it.
         Where                                      Threads
     server process to judge
         Call                                       Done (None: no reply arrived), Mistake
-        Put                                        Done (None: nobody took the message in time)
+        LabRequest                                 Done
         all others                                 nothing
 
 In real time each frame is a message of its own (`connection`). In virtual time frames are part of turns
@@ -20,8 +20,8 @@ In real time each frame is a message of its own (`connection`). In virtual time 
 runs.
 
 RPC args and replies travel as the bytes that labgob made of them, so that the judge needs no class of the submission.
-Declare tells the judge which fields a message has, for the paper's rules and the columns. Values that the harness and a
-Raft hand to each other travel as a `box`.
+Declare tells the judge which fields a message has, for the paper's rules and the columns. Values that a test and a
+server hand to each other travel as a `box`. A lab's own messages travel inside LabRequest and LabEvent.
 """
 
 from __future__ import annotations
@@ -29,9 +29,10 @@ from __future__ import annotations
 import functools
 import os
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any
 
 import msgspec
 
@@ -47,11 +48,11 @@ MAX_MESSAGE = 32 << 20  # bytes of a turn; and everything that a server has sent
 MAX_VALUE = 1 << 16  # bytes of a box; decoded, it may take 80 times the room
 MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, such as the log
 MAX_SNAPSHOT = 1 << 20  # bytes; the harness decodes it, too
-MAX_TIMEOUT = 1e6  # s
 MAX_DECODING = 0.05  # s of processor time for a command
 MAX_NAME = 200  # characters
 MAX_FIELDS = 50  # of a message's class
 MAX_REPORT = 100_000  # characters
+MAX_METHODS = 20  # that a harness calls by name
 MAX_THREADS = 100  # whose places are reported
 
 Id = Annotated[int, msgspec.Meta(ge=0)]
@@ -69,11 +70,6 @@ Plain = bool | int | float | Name | None
 Fields = Annotated[list[tuple[Name, Plain]], msgspec.Meta(max_length=MAX_FIELDS)]  # names and defaults (None: others)
 
 
-Method = Literal["GetState", "Start", "Snapshot", "CondInstallSnapshot", "Kill"]  # that the harness calls
-METHODS: tuple[Method, ...] = get_args(Method)
-CLERK_METHODS = ("Get", "Put", "Append")  # that the harness of lab 3 calls
-
-
 class FrameError(Exception):
     """The other side has sent something else than a valid frame, or a frame cannot be sent."""
 
@@ -86,32 +82,27 @@ class Report(Frame, frozen=True):
     """A frame whose texts people read. The judge makes them printable when it receives the frame (`sanitized`)."""
 
 
+class LabMessage(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The base of a lab's own messages from a server process. The lab's judge decodes them with their limits."""
+
+
 # --- questions of the judge ----------------------------------------------------------------------------------------
 
 
-class Load(Frame, frozen=True):
-    """Load the solution for server `me`; `random` is seeded with `seed` before.
-
-    `paths` and `rest` are the fields of a Solution. Paths travel as bytes, because they may not be UTF-8. In lab 3,
-    `service` does the same for the key/value service.
-    """
+class Source(msgspec.Struct, frozen=True, array_like=True):
+    """The fields of a Solution. Paths travel as bytes, because they may not be UTF-8."""
 
     paths: dict[str, bytes]
     rest: dict[str, str | bool]
     piece: Piece
-    service: Load | None
-    id: Id = 0
-    me: int = 0
-    seed: str = ""
-    is_repetition: bool = False  # of a trial that has written its log already
 
     @classmethod
-    def of(cls, solution: Solution, service: Solution | None = None) -> Load:
+    def of(cls, solution: Solution) -> Source:
         fields = [(name, value) for name, value in vars(solution).items() if name != "piece"]
         # Relative, because a sandbox gives each process a copy of the current folder.
         paths = {name: os.fsencode(os.path.relpath(value)) for name, value in fields if isinstance(value, Path)}
         rest = {name: shown(value) if isinstance(value, str) else value for name, value in fields if name not in paths}
-        return cls(paths, rest, solution.piece, cls.of(service) if service else None)
+        return cls(paths, rest, solution.piece)
 
     def solution(self) -> Solution:
         paths = {name: Path(os.path.abspath(os.fsdecode(path))) for name, path in self.paths.items()}
@@ -119,14 +110,35 @@ class Load(Frame, frozen=True):
         return Solution(**fields, piece=self.piece)
 
 
+class Load(Frame, frozen=True):
+    """Load the solutions for the server or client with the number `me`; `random` is seeded with `seed` before."""
+
+    sources: list[Source]
+    maker: str  # "module:class", a labrun.isolated.server.maker.Maker
+    methods: tuple[str, ...]  # that the lab's harness calls. Their results are not copied like those of other methods
+    id: Id = 0
+    me: int = 0
+    seed: str = ""
+    is_repetition: bool = False  # of a trial that has written its log already
+
+    def solutions(self) -> list[Solution]:
+        return [source.solution() for source in self.sources]
+
+
 class Make(Frame, frozen=True):
-    """Make the server, with n ends, from what it has saved. The answer's value is a list of Made."""
+    """Call the solution's function for a role. The answer's value is a list of Made, which is empty for None.
+
+    The function gets n ends. For a server, it then gets `me` and a persister with what the server has saved. Last come
+    the `args`, which are the box of a tuple.
+    """
 
     id: Id
+    role: str
     n: int
+    me: int | None  # the server's index in its group; None for a client
     state: bytes
     snapshot: bytes
-    maxraftstate: int = -1  # for a server of lab 3
+    args: bytes
 
 
 class Ask(Frame, frozen=True):
@@ -136,6 +148,7 @@ class Ask(Frame, frozen=True):
     method: str
     args: bytes
     part: int = 0  # the object's place in the list of Made
+    keywords: bytes = b""  # the box of a dict, if there are any
 
 
 class Read(Frame, frozen=True):
@@ -184,21 +197,6 @@ class Declare(Frame, frozen=True):
     fields: Annotated[list[tuple[Name, Plain, tuple[Name, Fields] | None]], msgspec.Meta(max_length=MAX_FIELDS)]
 
 
-class Put(Frame, frozen=True):
-    """Put an ApplyMsg on applyCh. `command` is a box. If the solution puts another object, `odd` is its repr."""
-
-    id: Id
-    timeout: Annotated[float, msgspec.Meta(ge=0, le=MAX_TIMEOUT)] | None
-    odd: Text | None
-    command_valid: bool
-    command: Value
-    command_index: int
-    snapshot_valid: bool
-    snapshot: Snapshot | None
-    snapshot_term: int
-    snapshot_index: int
-
-
 class Save(Frame, frozen=True):
     """Save the state, and the snapshot unless None."""
 
@@ -206,33 +204,17 @@ class Save(Frame, frozen=True):
     snapshot: Snapshot | None
 
 
-class Summary(msgspec.Struct, frozen=True, array_like=True):
-    """A command of lab 3 (labrpc.harness.command_summary): the box of a plain value, or of a text, with fields."""
+class LabRequest(Frame, frozen=True):
+    """An encoded LabMessage that gets an answer."""
 
-    value: Value
-    fields: Annotated[dict[Name, int | Name], msgspec.Meta(max_length=MAX_FIELDS)] | None = None
-
-
-class Took(Frame, frozen=True):
-    """In lab 3, the server's Raft has accepted a command. `place`: its index and term, if Start's answer was valid."""
-
-    command: Summary
-    place: tuple[int, int] | None
+    id: Id
+    message: bytes
 
 
-class Applied(Frame, frozen=True):
-    """In lab 3, the Raft has put a message on its server's applyCh: a command, a snapshot, or neither."""
+class LabEvent(Frame, frozen=True):
+    """An encoded LabMessage that gets no answer."""
 
-    index: int
-    command: Summary | None = None
-    snapshot_size: Size | None = None
-
-
-class MadeSnapshot(Frame, frozen=True):
-    """In lab 3, the server has given its Raft a snapshot."""
-
-    index: int
-    size: Size
+    message: bytes
 
 
 class Died(Report, frozen=True):
@@ -323,18 +305,17 @@ class Threads(Report, frozen=True):
 
 
 class Made(msgspec.Struct, frozen=True):
-    """A description of an object with RPC handlers: a Raft, or in lab 3 a server and its Raft."""
+    """A description of an object that the solution has made."""
 
     service: Name  # its class's name
-    methods: Annotated[list[Method], msgspec.Meta(max_length=len(METHODS))]  # that it has
+    methods: Annotated[list[Name], msgspec.Meta(max_length=MAX_METHODS)]  # those of Load.methods that it has
     shown: Text  # its repr
 
 
 Answer = Done | Mistake | Raised | Threads
 ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
-ServiceEvent = Took | Applied | MadeSnapshot
 Finding = Died | Complaint | Printed | LockedCall | BusyLoop | RaceReport | Verdict
-ToJudge = Call | Put | Save | Declare | Answer | ServiceEvent | Finding
+ToJudge = Call | Save | Declare | LabRequest | LabEvent | Answer | Finding
 
 
 decoder = functools.cache(msgspec.msgpack.Decoder)  # takes a millisecond
@@ -381,7 +362,24 @@ class Foreign:
         return self.text
 
 
+@dataclass(frozen=True)
+class End:
+    """Stands for a client end among the arguments of a call. `Number` counts the ends of the called process."""
+
+    Number: int = 0
+
+
 labgob.RegisterName("labrun.isolated.Foreign", Foreign)
+labgob.RegisterName("labrun.isolated.End", End)
+
+
+def replace_each(kind: type, value: Any, replace: Callable[[Any], Any]) -> Any:
+    """Replace the objects of a class in a value, also in its lists, its tuples and the values of its dicts."""
+    if type(value) in (list, tuple):
+        return type(value)(replace_each(kind, item, replace) for item in value)
+    if type(value) is dict:
+        return {key: replace_each(kind, item, replace) for key, item in value.items()}
+    return replace(value) if isinstance(value, kind) else value
 
 
 def box(value: Any, limit: int = MAX_VALUE) -> bytes:
@@ -390,12 +388,17 @@ def box(value: Any, limit: int = MAX_VALUE) -> bytes:
     If labgob cannot encode the value, or needs more than `limit` bytes, the box contains its repr (Foreign).
     """
     try:
-        data = labgob.encode(_Box(value))
+        data = box_exactly(value)
         if len(data) <= limit:
             return data
     except labgob.LabgobError:
         pass
     return labgob.encode(_Box(Foreign(look(value))))
+
+
+def box_exactly(value: Any) -> bytes:
+    """Encode a value of any size. Raises LabgobError."""
+    return labgob.encode(_Box(value))
 
 
 def unbox(data: bytes) -> Any:

@@ -25,8 +25,9 @@ from labrpc.harness.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
+from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import fork_server
-from labrun.isolated.server.solution_server import SolutionServer
+from labrun.isolated.server.solution_server import SolutionServer, maker_class
 from labrun.solution import load, locate
 from labrun.watchers.busy_loops import BusyLoopSampler
 
@@ -49,7 +50,7 @@ class ServerProcess:
             _exit(0)
         random.seed(question.seed)
         self._server = SolutionServer(importlib.import_module, self, question.me)
-        solutions = [load.solution() for load in (question, question.service) if load]
+        solutions = question.solutions()
         self._sampler = BusyLoopSampler(lambda file: any(one.owns(file) for one in solutions))
         threading.Thread(target=self._read, name="connection", daemon=True).start()
         with contextlib.ExitStack() as context:
@@ -73,7 +74,7 @@ class ServerProcess:
         except OSError:  # the judge has closed its end
             _exit(0)
 
-    def ask(self, question: wire.Call | wire.Put) -> Any:
+    def ask(self, question: wire.Call | wire.LabRequest) -> Any:
         answer = self._waiting[question.id] = queue.SimpleQueue()
         self.send(question)
         return answer.get()
@@ -117,6 +118,12 @@ class ServerProcess:
         _exit(0)
 
 
+def _import_modules(begin: Begin) -> None:
+    """Import what the server processes of a lab need, so that they do not each import it."""
+    for name in ("labrpc.harness.persister", *maker_class(begin.load).modules):
+        importlib.import_module(name)
+
+
 def main(sandbox: fork_server.Forked | None = None) -> NoReturn:
     """Run the fork server of these processes."""
-    fork_server.serve(lambda begin: None, lambda connection: ServerProcess(connection).run(), sandbox)
+    fork_server.serve(_import_modules, lambda connection: ServerProcess(connection).run(), sandbox)

@@ -1,10 +1,4 @@
-"""One server of the solution, in its own process: it runs what the judge asks for, and reports what goes wrong.
-
-The solution gets objects of the usual classes, each with one change (`_stubs`):
-
-- a ClientEnd encodes and decodes here, and lets the judge transmit the bytes;
-- a Persister sends each save to the judge, in the order of the saves;
-- an ApplyCh hands its messages to the judge, and waits until the service has taken them.
+"""One server or client of the solution, in its own process: it runs what the judge asks for, and reports errors.
 
 Both sides of a call run the same solution, so a message's class is found by its module and name. If a function of the
 caller has defined it, its statement is executed again (labrun.isolated.server.local_classes).
@@ -15,15 +9,15 @@ from __future__ import annotations
 import contextlib
 import functools
 import io
-import itertools
 import os
+import pkgutil
 import sys
 import threading
 import traceback
 import types
 import warnings
 from collections.abc import Callable
-from typing import Any, NoReturn, Protocol
+from typing import Any, NoReturn
 
 import msgspec
 
@@ -34,9 +28,10 @@ from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.code_origin import is_users
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.attributes import copy_of
-from labrun.isolated.protocol.frames import box, look, unbox
-from labrun.isolated.protocol.message_schema import declare
+from labrun.isolated.protocol.frames import box, look
 from labrun.isolated.server.local_classes import describe_missing_class, find_class
+from labrun.isolated.server.maker import Maker
+from labrun.isolated.server.stubs import Judge, Stubs
 from labrun.solution.locate import Solution
 from labrun.watchers.debugger_calls import debugger_replaced
 from labrun.watchers.discarded_logs import logs_discarded
@@ -44,27 +39,6 @@ from labrun.watchers.discarded_logs import logs_discarded
 __tracebackhide__ = True
 
 LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in labrpc.harness.cluster
-
-
-class Judge(Protocol):
-    """The connection to the judge."""
-
-    idle: list[threading.Thread]  # the threads that wait for a question
-
-    def send(self, frame: wire.Frame) -> None: ...
-
-    def ask(self, question: wire.Call | wire.Put) -> Any:
-        """Send a question, and return the answer."""
-
-    def next_question(self) -> Any: ...
-
-    def reply(self, question: Any, answer: wire.Frame) -> None: ...
-
-    def retire(self) -> None:
-        """Kill has returned: the judge has no further questions."""
-
-    def end(self, *last: wire.Frame) -> NoReturn:
-        """Send the last messages, and exit."""
 
 
 class _Lines(io.RawIOBase):
@@ -114,10 +88,11 @@ class SolutionServer:
         self._judge = judge
         self._me = me
         self._verdicts = verdicts
-        self._see_call = see_call
+        self._stubs = Stubs(import_module, judge, see_call)
         self._lines: Any = _Lines(judge.send)
-        self._raft: Any = None  # in lab 2, the solution's module
-        self._service: Any = None  # in lab 3, a ServiceMaker
+        self._maker: Maker
+        self._functions: dict[str, Callable[..., Any]] = {}  # of the solution, by role
+        self._methods_of_harness: tuple[str, ...] = ()
         self._parts: list[Any] = []  # the objects with RPC handlers
         self._handlers: Any = None  # a labrpc.Server
         self._class = functools.cache(self._find_class)
@@ -142,13 +117,11 @@ class SolutionServer:
             self._until_exit.enter_context(logs_discarded())
             self._threading.__builtins__["open"] = open  # the builtins of the world's modules
         self._answering[question.id] = self._threading.get_ident()
-        if question.service is None:
-            self._raft = load(question.solution())
-        else:
-            from labrun.isolated.server.service_process import ServiceMaker  # here, as fewer modules start faster
-
-            self._service = ServiceMaker(self._import, self._judge.send)
-            self._service.use(load(question.solution()), load(question.service.solution()))
+        self._methods_of_harness = question.methods
+        self._maker = maker_class(question)(self._import, self._stubs)
+        for solution in question.solutions():
+            module = load(solution)
+            self._functions |= {entry.role: getattr(module, entry.name) for entry in solution.piece.entry_points}
 
     def serve(self) -> None:
         """Make the server when the judge asks for it. Other threads answer all later questions."""
@@ -198,7 +171,7 @@ class SolutionServer:
         self._judge.retire()
         leaks = self._import("labrpc.harness.leaks")
         left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
-        excused = self._service.threads_without_kill() if self._service else []
+        excused = self._maker.threads_without_kill()
         with warnings.catch_warnings(record=True) as found:
             warnings.simplefilter("always")
             list(leaks.warn_of_leaks([thread for thread in left if thread not in excused]))
@@ -229,13 +202,7 @@ class SolutionServer:
                     request = self._labrpc.Request(None, question.svc_meth, args_type, question.request, reply_type)
                     value = self._handlers.dispatch(request)
                 case wire.Ask():
-                    if question.method == "Kill" and self._service:
-                        self._service.before_kill()
-                    result = getattr(self._parts[question.part], question.method)(*unbox(question.args))
-                    if question.method not in (*wire.METHODS, *wire.CLERK_METHODS):  # a course's own test calls it
-                        result = copy_of(result)
-                    # labgob encodes no named tuple.
-                    value = box(tuple(result) if isinstance(result, tuple) else result)
+                    value = self._call_method(question)
                 case wire.Read():
                     return self._read_attribute(question)
                 case wire.Make():
@@ -254,6 +221,15 @@ class SolutionServer:
         finally:
             del self._answering[question.id]
 
+    def _call_method(self, question: wire.Ask) -> bytes:
+        if question.method == "Kill":
+            self._maker.before_kill()
+        keywords = self._stubs.unbox(question.keywords) if question.keywords else {}
+        result = getattr(self._parts[question.part], question.method)(*self._stubs.unbox(question.args), **keywords)
+        if question.method not in self._methods_of_harness:
+            result = copy_of(result)
+        return box(tuple(result) if isinstance(result, tuple) else result)  # labgob encodes no named tuple
+
     def _read_attribute(self, question: wire.Read) -> wire.Frame:
         try:
             value = getattr(self._parts[question.part], question.name)
@@ -262,19 +238,17 @@ class SolutionServer:
         return wire.Done(question.id, None if callable(value) else box(copy_of(value), wire.MAX_ATTRIBUTE))
 
     def _make_server(self, question: wire.Make) -> bytes:
-        end, persister, apply_channel = _stubs(self._import, self._judge, self._see_call)
-        ends = [end(i) for i in range(question.n)]
-        saved = persister(question.state, question.snapshot)
+        args: list[Any] = [[self._stubs.end(number) for number in range(question.n)]]
+        if question.me is not None:
+            args += question.me, self._stubs.persister(question.state, question.snapshot)
         self._handlers = self._labrpc.MakeServer()
-        if self._service:
-            self._parts = self._service.make(ends, self._me, saved, question.maxraftstate)
-        else:
-            self._parts = [self._raft.Make(ends, self._me, saved, apply_channel())]
+        parts = self._maker.make(self._functions, question.role, *args, *self._stubs.unbox(question.args))
+        self._parts = [] if parts[0] is None else parts
         made = []
         for part in self._parts:
             service = self._labrpc.MakeService(part)
             self._handlers.AddService(service)
-            methods = [name for name in wire.METHODS if callable(getattr(part, name, None))]
+            methods = [name for name in self._methods_of_harness if callable(getattr(part, name, None))]
             made.append(wire.Made(service.name[:200], methods, look(part)))
         return msgspec.msgpack.encode(made)
 
@@ -332,76 +306,10 @@ class SolutionServer:
         )
 
 
-def _stubs(
-    import_module: Callable[[str], Any], judge: Judge, see_call: Callable[[labrpc.Request], None] | None
-) -> tuple[type, type, type]:
-    """The classes of the server's peers, its persister and its applyCh."""
-    labrpc, api, persister = map(import_module, ("labrpc", "raft.api", "raft.persister"))
-    ids = itertools.count()
-    declared: set[type] = set()
-
-    def name_of(cls: type) -> wire.Class:
-        """The name of a message's class. Declare the class to the judge before its first message."""
-        name = cls.__module__, cls.__qualname__
-        if cls not in declared:
-            judge.send(declare(name, cls))
-            declared.add(cls)  # only now, because another thread may send such a message at once
-        return name
-
-    class ClientEnd(labrpc.ClientEnd):  # type: ignore[misc,name-defined]
-        def __init__(self, server: int) -> None:
-            self.endname = self._server = server
-
-        def __repr__(self) -> str:
-            return f"<ClientEnd to server {self._server}>"
-
-        def carry(self, request: Any) -> Any:
-            if see_call is not None:
-                see_call(request)
-            args_type, reply_type = name_of(request.args_type), name_of(request.reply_type)
-            answer = judge.ask(wire.Call(next(ids), self._server, request.method, args_type, request.args, reply_type))
-            if isinstance(answer, wire.Mistake):
-                raise labrpc.LabrpcError(answer.text)
-            return answer.value
-
-    class Persister(persister.Persister):  # type: ignore[misc,name-defined]
-        def __init__(self, state: bytes, snapshot: bytes) -> None:
-            super().__init__()
-            self._raftstate, self._snapshot = state, snapshot
-
-        def SaveRaftState(self, state: Any) -> None:
-            with self._mu:
-                self._raftstate = bytes(state)
-                judge.send(wire.Save(self._raftstate, None))
-
-        def SaveStateAndSnapshot(self, state: Any, snapshot: Any) -> None:
-            with self._mu:
-                self._raftstate, self._snapshot = bytes(state), bytes(snapshot or b"")
-                judge.send(wire.Save(self._raftstate, self._snapshot))
-
-    class ApplyCh(api.ApplyCh):  # type: ignore[misc,name-defined]
-        def put(self, msg: Any, block: bool = True, timeout: float | None = None) -> None:
-            odd = None
-            if not (hasattr(msg, "CommandValid") and hasattr(msg, "SnapshotValid")):
-                odd, msg = look(msg), api.ApplyMsg()
-            timeout = timeout if block else 0
-            snapshot = getattr(msg, "Snapshot", b"")
-            put = wire.Put(
-                next(ids),
-                None if timeout is None else min(max(0.0, timeout), wire.MAX_TIMEOUT),
-                odd,
-                bool(msg.CommandValid),
-                box(getattr(msg, "Command", None)),
-                getattr(msg, "CommandIndex", 0),
-                bool(msg.SnapshotValid),
-                None if snapshot is None else bytes(snapshot),
-                getattr(msg, "SnapshotTerm", 0),
-                getattr(msg, "SnapshotIndex", 0),
-            )
-            if judge.ask(put).value is None:
-                raise import_module("queue").Full
-
-    return ClientEnd, Persister, ApplyCh
+def maker_class(load: wire.Load) -> type[Maker]:
+    """Import the class that makes the objects of a process."""
+    found: type[Maker] = pkgutil.resolve_name(load.maker)
+    return found
 
 
 # --- exceptions and places -----------------------------------------------------------------------------------------

@@ -35,9 +35,9 @@ from labrun.isolated.protocol.connection import Connection
 from labrun.isolated.protocol.frames import MAX_REPORT
 from labrun.isolated.protocol.turns import MAX_AHEAD, NEVER, Begin, Go, Idle
 from labrun.isolated.server import fork_server
-from labrun.isolated.server.solution_server import SolutionServer
+from labrun.isolated.server.solution_server import SolutionServer, maker_class
 from labrun.solution.load import importable
-from labrun.solution.locate import Solution, SolutionError
+from labrun.solution.locate import SolutionError
 from labrun.trials.simulated_world import (
     MOVED,
     SWITCH,
@@ -55,14 +55,8 @@ from labsim.scheduler.thread_dump import thread_states
 
 __tracebackhide__ = True
 
-MODULES = (
-    "labgob",
-    "labrpc",
-    "raft.api",
-    "labrpc.harness.leaks",
-    "raft.persister",
-    "labrpc.harness.threads",
-)  # that a server uses
+MODULES = ("labgob", "labrpc", "labrpc.harness.leaks", "labrpc.harness.persister", "labrpc.harness.threads")
+"""The modules that the server processes of all labs use."""
 
 # Limits for compiling a solution before its servers start, because the judge waits: processor time, s; size of a file
 MAX_COMPILING, MAX_FILE = 2.0, 1_000_000
@@ -102,7 +96,7 @@ class Turns:
         elif isinstance(frame, wire.Printed) and len(self._sent) < MAX_LAST_MESSAGES:
             self._sent.append((self._retired_at, frame))
 
-    def ask(self, question: wire.Call | wire.Put) -> Any:
+    def ask(self, question: wire.Call | wire.LabRequest) -> Any:
         if self._retired_at is not None:
             return _answer_of_closed_network(question)
         self._waiting[question.id] = self._scheduler.current, question
@@ -212,25 +206,17 @@ class Turns:
 
 
 def _answer_of_closed_network(question: Any) -> wire.Done:
-    """A Call gets no reply, and a message on applyCh is dropped."""
-    return wire.Done(question.id, b"" if isinstance(question, wire.Put) else None)
+    """A Call gets no reply, and a request of the lab an empty one."""
+    return wire.Done(question.id, b"" if isinstance(question, wire.LabRequest) else None)
 
 
-def _files(begin: Begin, solution: Solution) -> dict[str, Any]:
+def _files(begin: Begin) -> dict[str, Any]:
     """The world's arguments that name files. They differ if a sandbox gives each process a copy of the submission."""
-    solutions = [solution, begin.load.service.solution()] if begin.load.service else [solution]
+    solutions = begin.load.solutions()
     return {
         "fresh": [*LAB, *(folder for s in solutions for folder in (s.root, *s.folders))],
         "watch": Watched(solutions, Path(os.fsdecode(begin.test))) if begin.race_share is not None else None,
     }
-
-
-def _import_optional_modules(begin: Begin) -> None:
-    """Import what only some trials need, so that their server processes do not each import it."""
-    if begin.evidence:
-        importlib.import_module("labrun.watchers.locked_calls")
-    if begin.load.service:
-        importlib.import_module("labrun.isolated.server.service_process")
 
 
 class _Worlds:
@@ -243,18 +229,19 @@ class _Worlds:
         """Open a world for a solution, and close the previous one."""
         gc.unfreeze()  # the last world
         self._context.close()
-        _import_optional_modules(begin)
-        solution = begin.load.solution()
+        if begin.evidence:
+            importlib.import_module("labrun.watchers.locked_calls")  # so that not each server process imports it
+        solution = begin.load.solutions()[0]
         self._world = World(
             begin.load.seed,
-            keep=MODULES,
+            keep=(*MODULES, *maker_class(begin.load).modules),
             moved=MOVED,
             schedule=begin.schedule,
             switch=SWITCH[begin.schedule],
             wakeups=WAKEUPS,
             share=begin.race_share or 0.0,
             describe=server_of,
-            **_files(begin, solution),
+            **_files(begin),
         )
         self._context.enter_context(self._world)
         end = process_time() + MAX_COMPILING
@@ -273,9 +260,9 @@ class _Worlds:
         try:
             begin = Connection(connection, Begin).receive()
             if begin is not None:
-                solution = begin.load.solution()
+                solution = begin.load.solutions()[0]
                 with importable(solution):
-                    self._world.begin_again(begin.load.seed, **_files(begin, solution))
+                    self._world.begin_again(begin.load.seed, **_files(begin))
                     _run(self._world, Connection(connection, Go), begin)
         except BaseException:
             traceback.print_exc()
@@ -352,7 +339,7 @@ def _order_of_threads(detector: Any) -> Callable[[Any], None]:
 
 def _find_locked_call(me: int, send: Callable[[Any], None]) -> Callable[[Any], None]:
     """Return a function to call with each request of the solution. It reports the first one with a lock held."""
-    from labrun.watchers.locked_calls import LockedCalls  # see `_import_optional_modules`
+    from labrun.watchers.locked_calls import LockedCalls  # only some trials need it
 
     calls = LockedCalls()
     numbers = itertools.count(1)

@@ -40,6 +40,7 @@ LAB = Lab(
     package="raft",
     harness="raft.config",
     harness_modules=("raft.api", "raft.config", "raft.persister"),
+    judge=Lazy("labrun.labs.lab2.isolated.judge:RaftJudge"),
     hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
     narrator=Lazy("labrun.labs.lab2.model.narrator:RaftNarrator"),

@@ -33,6 +33,7 @@ LAB = Lab(
     package="kvraft",
     harness="kvraft.config",
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
+    judge=Lazy("labrun.labs.lab3.isolated.judge:ServiceJudge"),
     hunts=Lazy("labrun.labs.lab3.hunt:PLANS"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
     narrator=Lazy("labrun.labs.lab2.model.narrator:RaftNarrator"),

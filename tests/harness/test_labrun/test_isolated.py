@@ -29,6 +29,7 @@ from labrun.isolated.judge.launcher import Launcher
 from labrun.isolated.judge.reports import Died, RemoteTraceback
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
+from labrun.labs.lab2.isolated import judge as raft_judge
 from labrun.solution import load, locate
 from labrun.solution.shared_state import shared
 from labrun.solution.solutions import Solutions
@@ -690,13 +691,14 @@ def test_failure_records_thread_positions_of_all_servers(servers: Servers) -> No
         ("os.write(file, b'\\0\\0\\0\\0')", "sent no valid message: "),
         ("send(wire.Done(99, b''))", "sent a Done that answers nothing"),
         ("send(wire.Threads(next_id, '', [], []))", "sent a Threads that answers nothing"),
-        ("send(wire.Load({}, {}, None))", "sent no valid message: Invalid value 'Load'"),
+        ("send(wire.Load([], '', ()))", "sent no valid message: Invalid value 'Load'"),
         ("send(wire.Call(0, 7, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))", "sent a Call to server 7 of 2"),
         (
             "send(wire.Call(0, -1, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))",
             "sent no valid message: Expected `int` >= 0",
         ),
-        ("send(wire.MadeSnapshot(1, 1))", "sent a MadeSnapshot, which only a server of lab 3 may send"),
+        ("send(wire.LabEvent(b''))", "sent a LabEvent, which no process of its kind may send"),
+        ("send(wire.LabRequest(0, b'\\x90'))", "sent no valid message: "),
         ("send(wire.Save('text', None))", "sent no valid message: Expected `bytes`, got `str`"),
         ("send(wire.Save(b'', b'x' * 2_000_000))", "sent no valid message: Expected `bytes` of length <= "),
         ("send(wire.Died('x' * 3000, '', '', ''))", "sent no valid message: Expected `str` of length <= 2000"),
@@ -709,8 +711,10 @@ def test_failure_records_thread_positions_of_all_servers(servers: Servers) -> No
 def test_invalid_frame_ends_its_server_with_a_reason(servers: Servers, statement: str, message: str) -> None:
     top = """
         from labrun.isolated.protocol import frames as wire
+        from labrun.labs.lab2.isolated.maker import Put
+        from msgspec.msgpack import encode
         def put(command=b'\\x80', timeout=None):
-            return wire.Put(0, timeout, None, True, command, 1, False, None, 0, 0)
+            return wire.LabRequest(0, encode(Put(timeout, None, True, command, 1, False, None, 0, 0)))
     """
     body = """
         def Start(self, command):
@@ -746,7 +750,7 @@ def test_invalid_frame_ends_its_server_with_a_reason(servers: Servers, statement
 def test_too_many_messages_end_the_server(
     servers: Servers, monkeypatch: pytest.MonkeyPatch, limit: str, statement: str, message: str
 ) -> None:
-    monkeypatch.setattr(quota, limit, 50)
+    monkeypatch.setattr(raft_judge if limit == "MAX_APPLIED" else quota, limit, 50)
 
     def flood(cfg: Any) -> None:
         cfg.disconnect(1)  # so that a Call takes some time
@@ -801,7 +805,9 @@ def test_server_that_stops_reading_is_ended(
 def test_apply_msg_before_make_is_rejected(servers: Servers) -> None:
     top = """
         from labrun.isolated.protocol import frames as wire
-        put = wire.Put(0, None, None, True, wire.box(1), 1, False, None, 0, 0)
+        from labrun.labs.lab2.isolated.maker import Put
+        from msgspec.msgpack import encode
+        put = wire.LabRequest(0, encode(Put(None, None, True, wire.box(1), 1, False, None, 0, 0)))
         threading.Thread(target=connection().ask, args=(put,)).start()
         time.sleep(0.5)
     """

@@ -19,8 +19,8 @@ import pytest
 from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
 from labrun.isolated.judge import quota, shared_clock
 from labrun.isolated.judge import trial as isolated_run
+from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
-from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
@@ -385,7 +385,7 @@ def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
     (tmp_path / "long.py").write_text("#" * virtual_server.MAX_FILE)
     (tmp_path / "short.py").touch()
     found = locate.find("raft.py", tmp_path)
-    load = wire.Load.of(found)
+    load = Judge.load(Solutions.of(found))
     for seconds, names in ((2.0, ["raft.py", "short.py"]), (0.0, [])):
         monkeypatch.setattr(virtual_server, "MAX_COMPILING", seconds)
         virtual_server._Worlds().prepare(Begin(b"", load, 0, "random", None, b"", False))

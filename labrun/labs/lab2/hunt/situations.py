@@ -10,11 +10,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
-from labrpc.harness.delays import MAX_SERVICE_HOLD
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.likely import LikelyCluster, agreed_length, last_index
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
+from raft._harness.delays import MAX_SERVICE_HOLD
 from raft.config import SnapShotInterval
 
 

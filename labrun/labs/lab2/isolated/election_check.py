@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from labrpc.harness.failures import LabFailure
 from labrpc.harness.wording import shown
-from raft.config import LabFailure
 
 
 class Unelected(LabFailure):
