@@ -46,7 +46,7 @@ Not promised: the encoding itself, which may change between releases, and the or
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import Any, BinaryIO
 
@@ -250,7 +250,7 @@ def _classes_in(value: Any) -> set[type]:
         found |= classes
         inner: list[Any] = []
         for cls in classes:
-            instances = (each for each in level if type(each) is cls)
+            instances: Iterator[Any] = (each for each in level if type(each) is cls)
             if cls is dict:
                 inner += chain.from_iterable(map(dict.values, instances))
             elif cls in (list, tuple):

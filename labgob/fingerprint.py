@@ -28,7 +28,12 @@ _IMMUTABLE = frozenset({type(None), bool, int, float, str, bytes})
 Row = tuple[Any, ...]
 """A dataclass instance, followed by the values of its fields."""
 
-_ROW_CHECK = """
+_ROW_FUNCTIONS = """
+def new_instance({values}):
+    instance = new(cls)
+    {stores}
+    return instance
+
 def are_current(rows):
     for instance, {values} in rows:
         if type(instance) is not cls or {changed}:
@@ -44,19 +49,21 @@ class RowFormat:
     `__init__`, because an inner loop over the fields takes nearly twice as long.
     """
 
-    def __init__(self, cls: type, names: list[str]) -> None:
-        self._cls = cls
+    def __init__(self, cls: Any, names: list[str]) -> None:
         self._names = names
         self._has_dict = cls.__dictoffset__ != 0  # not with slots
         if self._has_dict:
             changes = [f"len(held := instance.__dict__) != {len(names)}"]
             changes += [f"held[{name!r}] is not v{i}" for i, name in enumerate(names)]
+            stores = ["held = instance.__dict__", *(f"held[{name!r}] = v{i}" for i, name in enumerate(names))]
         else:
             changes = [f"instance.{name} is not v{i}" for i, name in enumerate(names)]
+            stores = [f"store(instance, {name!r}, v{i})" for i, name in enumerate(names)]
         values = ", ".join(f"v{i}" for i in range(len(names)))
-        scope: dict[str, Any] = {"cls": cls}
-        exec(_ROW_CHECK.format(values=values, changed=" or ".join(changes)), scope)
+        scope: dict[str, Any] = {"cls": cls, "new": object.__new__, "store": object.__setattr__}
+        exec(_ROW_FUNCTIONS.format(values=values, stores="; ".join(stores), changed=" or ".join(changes)), scope)
         self.are_current: Callable[[list[Row]], bool] = scope["are_current"]
+        self.new_instance: Callable[..., Any] = scope["new_instance"]  # from the values, without code of the class
 
     def values_of(self, instance: Any) -> list[Any] | None:
         """Return the values of the fields, or None if the instance's `__dict__` holds more or less than the fields."""
@@ -64,16 +71,6 @@ class RowFormat:
             return [getattr(instance, name) for name in self._names]
         held = instance.__dict__
         return [held[name] for name in self._names] if len(held) == len(self._names) else None
-
-    def new_instance(self, values: list[Any]) -> Any:
-        """Return an instance with these values in its fields, without calling code of the class."""
-        instance: Any = object.__new__(self._cls)
-        if self._has_dict:
-            instance.__dict__.update(zip(self._names, values, strict=False))
-        else:
-            for name, value in zip(self._names, values, strict=True):
-                object.__setattr__(instance, name, value)
-        return instance
 
 
 @functools.lru_cache(maxsize=256)
@@ -120,7 +117,7 @@ class Fingerprint:
             row = (value, *parts)
             self._rows.setdefault(row_format, []).append(row)
             self._visited += (row, getattr(value, "__dict__", None), *row)
-            return row_format.new_instance(self.add(parts, depth))
+            return row_format.new_instance(*self.add(parts, depth))
         if cls is list or cls is set:
             return cls(self.add(self._record_items(value), depth))
         if cls is dict:

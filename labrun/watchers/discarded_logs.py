@@ -59,7 +59,7 @@ class _LogDiscarder:
             return self._open(file, mode, *args, **kwargs)
         log = self._open(file, mode.replace("w", "a"), *args, **kwargs)
         buffer = getattr(log, "buffer", log)
-        getattr(buffer, "raw", buffer).write = len  # a real file, unlike os.devnull, allows os.fsync
+        vars(getattr(buffer, "raw", buffer))["write"] = len  # a real file, unlike os.devnull, allows os.fsync
         return log
 
     def _is_log(self, file: Any, mode: str) -> bool:

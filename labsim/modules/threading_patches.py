@@ -12,7 +12,7 @@ from types import FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from labsim.scheduler.core import Scheduler
-from labsim.scheduler.primitives import ThreadHandle
+from labsim.scheduler.primitives import Lock, ThreadHandle
 from labsim.scheduler.simulated_thread import SimThread
 from labsim.scheduler.thread_exit import ends_the_run
 
@@ -34,6 +34,7 @@ def patch_threading(threading: Any, scheduler: Scheduler, handle_type: type[Thre
         hash_by_number(cls, scheduler)
     # This set only serves CPython's own tests. But adding to it fails for a subclass without a hash, as a dataclass is.
     threading._dangling.add = lambda thread: type(thread).__hash__ is threading.Thread.__hash__ or hash(thread)
+    _patch_condition(threading)
     _patch_event(threading, scheduler)
     _patch_excepthook(threading, scheduler)
     _patch_local(threading, scheduler)
@@ -53,6 +54,17 @@ def hash_by_number(cls: Any, scheduler: Scheduler) -> None:
         return int(attributes["_labsim_number"])
 
     cls.__hash__ = number
+
+
+def _patch_condition(threading: Any) -> None:
+    library_is_owned = threading.Condition._is_owned
+
+    def is_owned(condition: Any) -> Any:
+        """Tell whether a plain lock is held. The library tries to acquire it, which would be a scheduling point."""
+        lock = condition._lock
+        return lock._holder is not None if isinstance(lock, Lock) else library_is_owned(condition)
+
+    threading.Condition._is_owned = is_owned
 
 
 def _patch_event(threading: Any, s: Scheduler) -> None:
@@ -186,7 +198,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
     Thread.__init__ = _with_globals(Thread.__init__, Event=started_type)
 
 
-def _started_event(event_type: Any) -> type:
+def _started_event(event_type: Any) -> Any:
     """Return a cheaper Event for `Thread._started`. It becomes an ordinary one when a thread waits for it."""
 
     class Event(event_type):  # type: ignore[misc]

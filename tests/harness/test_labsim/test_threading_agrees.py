@@ -20,6 +20,17 @@ def test_snippet_has_the_same_result(snippet):
     assert simulated == threading_snippets.run_snippet(snippet)
 
 
+def test_condition_checks_its_plain_lock_without_a_scheduling_point():
+    """One more point would give every seed another run."""
+    with World("condition", fresh=[]) as world:
+        threading = world.import_module("threading")
+        condition = threading.Condition(threading.Lock())
+        world.run(condition.acquire)
+        before = world.events
+        world.run(condition.notify_all)
+        assert world.events == before
+
+
 @pytest.mark.release
 def test_subclass_of_thread_may_shadow_each_private_name_with_the_same_result():
     real = subprocess.run([sys.executable, FILE], capture_output=True, text=True, check=True).stdout
