@@ -6,6 +6,7 @@ shortened long values. So the messages get classes that list the fields which th
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -134,7 +135,10 @@ def _message_classes(lines: Sequence[_Line], unsent: Unsent) -> dict[str, tuple[
 
 
 def _encoded(message: Any) -> bytes:
+    """Encode a value from JSON as labgob does. For plain values that is MessagePack, which msgspec writes faster."""
     try:
-        return labgob.encode(message)
-    except labgob.LabgobError:  # nested too deeply
-        return b""
+        return msgspec.msgpack.encode(message)
+    except (OverflowError, RecursionError):
+        with contextlib.suppress(labgob.LabgobError):  # nested too deeply
+            return labgob.encode(message)
+    return b""

@@ -51,8 +51,7 @@ class Leader:
     surely_committed: int = 0  # the same, if a majority certainly has it
 
 
-@dataclass(slots=True, eq=False, kw_only=True)
-class RaftCall(Call):
+class RaftCall(Call, kw_only=True):
     """A Call between two Rafts. A field of `args` or `reply` is None if the message does not have it."""
 
     method: Method

@@ -164,7 +164,7 @@ class _Story:
         if roles := self._roles_of(e):
             roles.sends(e.time, call)
             before, now = self._change(e.server)
-            if now != before:
+            if now != before and now[0] != "follower":
                 news.append(_describe_role(*now))
         if call.kind == "append":
             if call.commit != self._commit[e.server]:
