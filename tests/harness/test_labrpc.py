@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import functools
-import os
 import random
 import re
-import statistics
 import sys
 import threading
 import time
@@ -249,50 +247,6 @@ def test_call_fails_soon_after_its_server_is_deleted(net: Network, junk: JunkSer
     assert result == [False]
     assert time.monotonic() - begun < 0.2
     junk.release.set()
-
-
-def test_benchmark_of_sequential_calls(net: Network, junk: JunkServer, capsys: pytest.CaptureFixture[str]) -> None:
-    """Print the time of a call, and for comparison of a bare handoff to a thread and back. Assert nothing about them.
-
-    Everything runs on one core. With two, the same handoff takes 15 or 60 us, depending on where the kernel places the
-    threads.
-    """
-    cores = os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else set()
-    if cores:
-        os.sched_setaffinity(0, {min(cores)})
-    end = connected(net)
-    there, back = threading.Lock(), threading.Lock()
-    there.acquire()
-    back.acquire()
-
-    def partner() -> None:
-        for _ in range(5 * 1000):
-            there.acquire()
-            back.release()
-
-    def handoffs() -> None:
-        for _ in range(1000):
-            there.release()
-            back.acquire()
-
-    def calls() -> None:
-        for i in range(1000):
-            end.Call("JunkServer.Handler2", i, JunkReply())
-
-    thread = threading.Thread(target=partner)
-    thread.start()
-    times: dict[str, list[float]] = {"call": [], "handoff": []}
-    for _ in range(5):
-        for name, loop in (("call", calls), ("handoff", handoffs)):
-            begun = time.perf_counter()
-            loop()
-            times[name].append((time.perf_counter() - begun) * 1000)
-    thread.join()
-    if cores:
-        os.sched_setaffinity(0, cores)
-    a_call, a_handoff = (statistics.median(times[name]) for name in ("call", "handoff"))
-    with capsys.disabled():
-        print(f"\nlabrpc: {a_call:.0f} us a call, {a_handoff:.0f} us a bare handoff: {a_call / a_handoff:.2f} times")
 
 
 # --- the way of a request ---
