@@ -81,8 +81,8 @@ class Dispatcher:
         """Check the next events. The monitor needs all events of these kinds, in their order."""
         handlers = self._handlers
         for event in events:
-            if type(event) in handlers:
-                handlers[type(event)](event)
+            if handler := handlers.get(type(event)):
+                handler(event)
 
     # --- servers ---
 
@@ -130,7 +130,7 @@ class Dispatcher:
             name = method.args.name
             self.findings.skip(f"votes, because CandidateId in {name} is not the candidate's index in peers")
         self._terms.see_call(term, e)
-        if self._cluster.is_live(e):
+        if call.leader is not None or self._cluster.is_live(e):  # only a live instance leads
             self._timers.see_sent(kind, term, e)
             if call.leader is not None:
                 self._see_request_of_leader(method.args, args, call.leader, e)
@@ -202,8 +202,9 @@ class Dispatcher:
             self._see_end_of_call(call, None, e)
 
     def _see_end_of_call(self, call: RaftCall, reply: Message | None, e: j.OfCall) -> None:
-        self._terms.see_end_of_call(call, e)
-        if self._cluster.is_live(e):
+        is_live = self._cluster.is_live(e)
+        self._terms.see_end_of_call(call, e, is_live=is_live)
+        if is_live:
             self._timers.see_end_of_call(call, reply, e)
             if call.leader is not None:
                 self._catching_up.see_end_of_call(call, call.leader, reply, e)

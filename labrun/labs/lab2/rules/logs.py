@@ -47,7 +47,7 @@ class Logs:
                 )
 
     def see_append(self, args: Message, fields: Fields, leader: Leader, e: j.Sent) -> None:
-        if name := fields.offset(args, any(self._cluster.snapshot_of.values())):
+        if fields.own and (name := fields.offset(args, any(self._cluster.snapshot_of.values()))):
             self.trusts_indices = False
             self._findings.skip_logs(f"logs after a snapshot, because indices may count from {name} in {fields.name}")
         if args.prevlogindex is None or args.last is None:

@@ -30,9 +30,9 @@ class Terms:
         self._newer_terms.see_crash(e)
         self._first_replies.pop(e.server, None)
 
-    def see_end_of_call(self, call: RaftCall, e: j.OfCall) -> None:
+    def see_end_of_call(self, call: RaftCall, e: j.OfCall, *, is_live: bool) -> None:
         self._newer_terms.see_end_of_call(call.sent, e)
-        if self._cluster.is_live(e):
+        if is_live:
             self._last_call_ended[e.server] = e.time
 
     def see_term_in_reply(self, call: RaftCall) -> None:
