@@ -66,13 +66,17 @@ def hunt_of(part: str) -> str:
 
 
 def choose_names(tests: Collection[TrialId], privileged: Collection[TrialId] = ()) -> dict[str, str]:
-    """Return the name of each test by its address. The `privileged` tests need to differ only from each other."""
+    """Return the name of each test by its address.
+
+    A `privileged` test keeps its shortest name unless another privileged test has it, too.
+    """
     users, privileged_users = _count_users(tests), _count_users(privileged)
-    names = {}
-    for rivals, group in ((users, tests), (privileged_users, privileged)):
-        for test in group:
-            free = (name for length, name in enumerate(test.possible_names) if rivals[length, name] == 1)
-            names[test.address] = next(free)
+    names = {t.address: t.possible_names[0] for t in privileged if privileged_users[0, t.possible_names[0]] == 1}
+    reserved = set(names.values())
+    for test in tests:
+        if test.address not in names:
+            candidates = enumerate(test.possible_names)
+            names[test.address] = next(n for length, n in candidates if users[length, n] == 1 and n not in reserved)
     return names
 
 

@@ -18,7 +18,7 @@ from labrun.command_line.settings import get_settings, report_folder
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
-from labrun.record import to_line
+from labrun.record import message_of, to_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, Listing, Outcome, Skip, Task
 
@@ -127,6 +127,9 @@ class _Worker:
         elif self._ending and not self._has_report:
             self._write(msgspec.structs.replace(self._ending, warnings=tuple(self._warnings)))
 
+    def _has_passed(self) -> bool:
+        return isinstance(self._ending, Outcome) and self._ending.record.passed
+
     def pytest_warning_recorded(self, warning_message: Any) -> None:
         if warning_message.category is pytest.PytestWarning:  # such as "graders will refuse this solution"
             self._warnings.append(shown(str(warning_message.message)))
@@ -141,6 +144,8 @@ class _Worker:
             self._ending = Skip(key, EXPECTS_FAILURE)
         elif report.skipped and call.excinfo:
             self._ending = Skip(key, f"is skipped: {shown(str(call.excinfo.value))}")
+        elif report.when == "teardown" and call.excinfo and self._has_passed():
+            self._ending = Skip(key, f"has an error in its teardown: {message_of(call.excinfo.value)}")
         elif hasattr(report, "lab"):
             hunt = getattr(item.stash.get(RUNNER, None), "hunt", None)
             text = getattr(report, "lab_message", "")

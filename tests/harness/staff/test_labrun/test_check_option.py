@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -96,18 +98,92 @@ def test_job_that_cannot_start_says_why() -> None:
         assert "missing.py" in process.early_end().description
 
 
+# The trial says where it runs, and then waits for its end.
+WAITS = f"""{MARKED}
+import pathlib, tempfile, time
+
+@pytest.fixture
+def waiting(request):
+    if request.config.getoption("sim"):
+        pathlib.Path("new").write_text(f"{{os.getpid()}} {{tempfile.mkdtemp()}}")
+        os.replace("new", "job")
+        time.sleep(900)
+
+def TestWaits2A(make_config, waiting):
+    make_config(1).end()
+"""
+needs_signals = pytest.mark.skipif(sys.platform == "win32", reason="the test sends signals")
+
+
+@pytest.fixture
+def check(lab: Lab) -> Iterator[subprocess.Popen[str]]:
+    """A running check of WAITS."""
+    Path("test_waits.py").write_text(WAITS)
+    shutil.copy(REPOSITORY / "raft/raft.py", "my.py")
+    command = [sys.executable, "-m", "pytest", "test_waits.py", "--raft=my.py", *CHECK]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
+        yield run
+        run.terminate()
+
+
+def waiting_job() -> tuple[int, Path]:
+    """Wait for the next trial of WAITS. Return its process, and a temporary folder that it has made."""
+    while not Path("job").exists():
+        time.sleep(0.02)
+    pid, _, folder = Path("job").read_text().partition(" ")
+    Path("job").unlink()
+    return int(pid), Path(folder)
+
+
 @pytest.mark.release
-@pytest.mark.skipif(sys.platform == "win32", reason="the test sends SIGINT")
-def test_ctrl_c_shows_the_results_so_far(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "pytest", "-m", "2A", *CHECK]
-    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as run:
-        assert run.stdout is not None
-        assert "checking 2A ...\n" in iter(run.stdout.readline, "")
-        run.send_signal(signal.SIGINT)
-        output = run.stdout.read()
-    assert run.returncode == pytest.ExitCode.INTERRUPTED
-    assert "until Ctrl-C" in output
-    assert output.endswith("checks:\npytest -m 2A --check\n")
+@needs_signals
+@pytest.mark.parametrize(("name", "shown"), [("SIGINT", "Ctrl-C"), ("SIGTERM", "SIGTERM"), ("SIGHUP", "SIGHUP")])
+def test_signal_shows_and_saves_the_results_and_leaves_nothing(check: subprocess.Popen, name: str, shown: str) -> None:
+    if signal.getsignal(getattr(signal, name)) is signal.SIG_IGN:
+        pytest.skip(f"this run ignores {name}, and so does the check")
+    pid, folder = waiting_job()
+    check.send_signal(getattr(signal, name))
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERRUPTED
+    assert f"until {shown}" in output
+    assert output.endswith("checks:\npytest test_waits.py --raft my.py --check\n")
+    assert not folder.parent.exists()
+    assert list(Path(".pytest_cache/v/lab/check").iterdir())
+    with pytest.raises(ProcessLookupError):
+        os.kill(pid, 0)
+
+
+@pytest.mark.release
+@needs_signals
+def test_killed_job_is_started_again_and_then_reported(check: subprocess.Popen) -> None:
+    for _ in range(2):
+        os.kill(waiting_job()[0], signal.SIGKILL)
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERNAL_ERROR
+    assert "could not run 2A, tests: its process got SIGKILL" in output
+    assert "FAILED" not in output
+
+
+@pytest.mark.release
+def test_edit_stops_the_check(check: subprocess.Popen) -> None:
+    waiting_job()
+    Path("my.py").write_text("def half_typed(")
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERRUPTED
+    assert "my.py changed during the check" in output
+    assert "FAILED" not in output
+
+
+@pytest.mark.release
+def test_failure_that_needs_real_threads_is_found(lab: Lab) -> None:
+    source = f"""{MARKED}
+def TestReal2A(make_config, request):
+    make_config(1).end()
+    if not (request.config.getoption("sim") or request.config.getoption("race")):
+        raise ValueError("only here")
+"""
+    result = lab.run_quick(*CHECK, source=source)
+    result.stdout.fnmatch_lines(["*first finding: TestReal2A on real threads*", "ValueError: only here*"])
 
 
 @pytest.mark.release

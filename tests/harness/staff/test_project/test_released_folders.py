@@ -4,6 +4,9 @@
 BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two gradings with isolated trials.
 Of each pair of gradings, one is finished, and the other was killed after a few of its trials.
 
+`released/3e1d70c.tar.xz` has a course with tests of its own, one of them a method, and its finished grading; a report
+with a journal; and a student's folder with the caches of --check and of `--seed failed`.
+
 `released/odd-courses.tar.xz` has three courses that each release has graded, some of them wrongly: COMMIT/canvas,
 COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for them.
 """
@@ -23,10 +26,13 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.running import batch
+from labrun.check import results as check_results
 from labrun.record import from_line
+from labwatch.picture import page
 from staff.support.instant_judge import judge_at_once
 from staff.support.paths import SOLUTIONS
 from staff.support.small_course import SmallCourse
+from support.fork_server import run_module
 
 RELEASED = Path(__file__).with_name("released")
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
@@ -280,3 +286,58 @@ def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_
         assert "The tests of part 2A are graded" in (tree / "README.md").read_text()
         assert json.loads((tree / ".lab.json").read_text())["grading"]["tests"] == TESTS
     assert not (tree / "raft/delays.py").exists()  # so the student can use this name
+
+
+@pytest.fixture
+def of_3e1d70c(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    with tarfile.open(RELEASED / "3e1d70c.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def scores_of_tests() -> dict[tuple[str, str], float]:
+    grades = json.loads(Path("finished/grades.json").read_text())["submissions"]
+    return {(grade["name"], test["test"]): test["score"] for grade in grades for test in grade["tests"]}
+
+
+def test_grading_with_own_tests_keeps_its_names_and_scores(of_3e1d70c: Path) -> None:
+    before = scores_of_tests()
+    assert (before["ann", "TestPlain2A"], before["ann", "TestMethod2A"]) == (10, 0)
+    Path("finished/grades.json").unlink()
+    assert main(["return", "finished"]) == 0
+    assert scores_of_tests() == before
+    assert "Raft lab, part 2A" in Path("finished/index.html").read_text()
+
+
+@pytest.mark.release
+def test_grading_with_own_tests_goes_on_with_only_the_missing_trials(of_3e1d70c: Path) -> None:
+    before = scores_of_tests()
+    assert main(["grade", "subs/ann.py", "--out=finished", "--policy=policy.toml", "--trials=3"]) == 0
+    assert scores_of_tests() == before
+    lines = Path("finished/ann/runs/0002/box/report/records.jsonl").read_bytes().splitlines()
+    assert [from_line(line).key for line in lines] == [(test, 2) for name, test in before if name == "ann"]
+
+
+def test_record_finds_its_journal_and_the_journal_gives_a_picture(of_3e1d70c: Path) -> None:
+    records = map(from_line, Path("report/records.jsonl").read_bytes().splitlines())
+    failure = next(record for record in records if not record.passed)
+    assert failure.journal == f"logs/{failure.file_name}.jsonl"
+    assert "<title>TestMethod2A" in page(Path("report", failure.journal).read_text().splitlines())
+
+
+def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None:
+    shutil.copy("test_course.py", "student")
+    done = run_module("pytest", "--raft=../subs/ann.py", "--sim", "--seed=failed", "-v", cwd=of_3e1d70c / "student")
+    assert re.findall(r"::(\S+) (?:PASSED|FAILED)", done.stdout) == [
+        "TestGroup::TestMethod2A[trial0]",
+        "TestGroup::TestMethod2A[trial1]",
+    ]
+
+
+def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> None:
+    (file,) = Path("student/.pytest_cache/v/lab/check").iterdir()
+    cache = {"key": json.loads(file.read_text())}
+    results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
+    assert (results.tallies, results.findings) == ({}, [])
+    assert [finding.record.test for finding in results.to_repeat] == ["TestMethod2A"]
