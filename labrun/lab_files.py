@@ -53,7 +53,7 @@ def _modules_in(package: str) -> list[str]:
     return [f"{package}.{file[:-3]}" for file in files if file not in ("__init__.py", "released_names.py")]
 
 
-SHARED_HARNESS = ("labgob", *_modules_in("labgob"), "labrpc", *_modules_in("labrpc"), *_modules_in("labrpc.harness"))
+SHARED_HARNESS = ("labgob", *_modules_in("labgob"), "labrpc", "labrpc.harness", *_modules_in("labrpc.harness"))
 """The modules of the harness that all labs use."""
 
 

@@ -7,9 +7,10 @@ state with a `Persister` (persister.py). The names below are public; the modules
 import importlib
 from typing import TYPE_CHECKING
 
+from labrpc.harness.failures import LabFailure
+
 if TYPE_CHECKING:
     from labrpc.harness.config import Config, Trial
-    from labrpc.harness.failures import LabFailure
     from labrpc.harness.group import Group
     from labrpc.harness.observer import Observer
     from labrpc.harness.persister import Persister
@@ -19,7 +20,6 @@ __all__ = ["Config", "Group", "LabFailure", "Observer", "Persister", "Trial"]
 _MODULES = {
     "Config": "config",
     "Group": "group",
-    "LabFailure": "failures",
     "Observer": "observer",
     "Persister": "persister",
     "Trial": "config",

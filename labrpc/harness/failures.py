@@ -30,7 +30,7 @@ class LabFailure(AssertionError):
     check of the lab, or "died", "exit", "memory", "deadlock" and others (see labrun.record). `kind` is a FailureKind.
     """
 
-    __module__ = "raft.config"  # where tests find it
+    __module__ = "labrpc.harness"  # where tests find it
     cause = "lab"
 
     def __init__(self, message: str, facts: str = "", *, cause: str = "", kind: FailureKind = "") -> None:

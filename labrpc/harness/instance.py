@@ -29,13 +29,14 @@ class Instance:
         return f"server {self.number}" if self.number >= 0 else f"client {-self.number}"
 
 
+Caller = Callable[[Instance, str, "functools.partial[Any]"], Any]
+"""Calls a method for a test, given the instance, the method's name, and the method with its arguments."""
+
+
 class Proxy:
-    """An instance as a test uses it. All attributes are read and set on the solution's object.
+    """An instance as a test uses it. Attributes are those of the solution's object, and `call` calls methods."""
 
-    A call of a method becomes `call(instance, name, method)`, where `method` has its arguments already.
-    """
-
-    def __init__(self, instance: Instance, call: Callable[[Instance, str, functools.partial[Any]], Any]) -> None:
+    def __init__(self, instance: Instance, call: Caller) -> None:
         vars(self).update(_proxied_instance=instance, _call_through_harness=call)
 
     def __repr__(self) -> str:
@@ -43,16 +44,27 @@ class Proxy:
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._proxied_instance.made, name)
-        if not isinstance(value, (MethodType, FunctionType, functools.partial)):
-            return value
-
-        def method(*args: Any, **kwargs: Any) -> Any:
-            return self._call_through_harness(self._proxied_instance, name, functools.partial(value, *args, **kwargs))
-
-        return method
+        is_method = isinstance(value, (MethodType, FunctionType, functools.partial))
+        return _Method(self._proxied_instance, name, value, self._call_through_harness) if is_method else value
 
     def __setattr__(self, name: str, value: Any) -> None:
         setattr(self._proxied_instance.made, name, value)
+
+
+class _Method:
+    """A method of a Proxy. pytest shows it in the report of a failed assert."""
+
+    def __init__(self, instance: Instance, name: str, method: Callable[..., Any], call: Caller) -> None:
+        self.__name__ = name
+        self._instance = instance
+        self._method = method
+        self._call = call
+
+    def __repr__(self) -> str:
+        return f"<{self._instance}>.{self.__name__}"
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        return self._call(self._instance, self.__name__, functools.partial(self._method, *args, **kwargs))
 
 
 def instance_of(proxy: object) -> Instance:

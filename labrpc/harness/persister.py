@@ -1,4 +1,4 @@
-"""Stable storage: the state and the snapshot that a Raft has saved, which survive a crash.
+"""Stable storage: the state and the snapshot that a server has saved, which survive a crash.
 
 All methods are atomic. The bytes are copied, so later changes of a buffer do not affect the storage. Before the first
 save, the state and the snapshot are b"". Sizes are in bytes.

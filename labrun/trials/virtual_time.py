@@ -205,6 +205,8 @@ class VirtualTrial(WorldTrial):
             threads = describe_hang(MAIN_THREAD, self._threads)
             raise LabFailure("test took longer than 120 seconds", threads, kind="no progress") from None
         except Stuck as e:
+            if self.trial is not None and self.trial.failure is not None:
+                raise self.trial.failure from self.trial.failure.__cause__
             raise hanging_call(e.function, describe_hang(e.ident, self._threads)) from None
         finally:
             self.events, self._length = world.trace or [], Length(world.now(), world.events)

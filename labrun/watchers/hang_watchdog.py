@@ -1,7 +1,8 @@
 """Fail a test when a call into the solution does not return.
 
 In Go such a test hangs for ever. Here it fails after PATIENCE seconds, and the message says which call hangs, at which
-line, and which thread holds the lock that it waits for.
+line, and which thread holds the lock that it waits for. If the harness has found a failure before, such as an exception
+in a handler that the call asks again and again, that failure is the verdict.
 
 This module watches trials on real threads. In virtual time the simulated world does it
 (labsim.scheduler.hang_detector), with isolated servers the judge (labrun.isolated), and for Kill the harness
@@ -127,6 +128,7 @@ class Watchdog:
             self._failure = hanging_call(call.function, describe_hang(call.thread, Stacks(threads).busy()))
             for trial in self._trials:
                 trial.fail_later(self._failure)
+                self._failure = trial.failure or self._failure  # an earlier one
 
     def _raise_if_stuck(self, thread: int, frame: FrameType | None) -> None:
         """Raise the failure if the test's thread is still inside a hanging call, or waits in the test."""

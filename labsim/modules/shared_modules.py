@@ -61,7 +61,7 @@ class SharedModules:
     def release(self) -> None:
         """Let the modules refer to those of the process. Forget all of them if they cannot be used again."""
         for path in self._paths:
-            _forget_submodules(_known[path][0])
+            _forget_submodules(*_known[path])
         reusable = self._self_contained and all(_is_unchanged(*namespace) for namespace in self._namespaces)
         self.builtins.update(vars(builtins))
         for module, imports in map(_known.__getitem__, self._paths):
@@ -70,10 +70,10 @@ class SharedModules:
             _known.clear()
 
 
-def _forget_submodules(package: ModuleType) -> None:
-    """Remove the attributes that importing its submodules has given to a package. The next world sets its own."""
+def _forget_submodules(package: ModuleType, imports: Collection[str]) -> None:
+    """Remove the attributes that a package has got from later imports of its submodules. Each world sets its own."""
     for name, value in list(vars(package).items()):
-        if type(value) is ModuleType and value.__name__ == f"{package.__name__}.{name}":
+        if name not in imports and type(value) is ModuleType and value.__name__ == f"{package.__name__}.{name}":
             delattr(package, name)
 
 

@@ -517,7 +517,7 @@ def test_properties_and_classes_are_no_handlers() -> None:
         ("JunkServer.handler2", 1, JunkReply(), "labrpc.Service.dispatch(): unknown method handler2 in JunkServer.handler2; expecting one of ['Crashes', 'Echo', 'Handler1',"),
         ("JunkServer.lower", 1, JunkReply(), f"; lower (test_labrpc.py:{JunkServer.lower.__code__.co_firstlineno}) must begin with a capital letter"),
         ("JunkServer.ThreeArgs", 1, JunkReply(), f"; ThreeArgs (test_labrpc.py:{JunkServer.ThreeArgs.__code__.co_firstlineno}) must take (self, args, reply)"),
-        ("Handler2", 1, JunkReply(), "called by service and name, as in Raft.X, not 'Handler2'"),
+        ("Handler2", 1, JunkReply(), "called by service and name, as in Class.X, not 'Handler2'"),
         ("JunkServer.Handler2", 1, JunkReply, "must be a dataclass instance"),
         ("JunkServer.Handler2", 1, {}, "must be a dataclass instance"),
         ("JunkServer.Handler4", JunkArgs("no"), JunkReply(), "JunkServer.Handler4 was called with args that do not fit their own class: labgob: cannot decode test_labrpc.JunkArgs: Expected `int`, got `str` - at `$.X`"),  # type: ignore[arg-type]
@@ -537,7 +537,7 @@ def test_wrong_call_raises_in_the_caller_and_is_reported(
     ("given", "message"),
     [
         (("JunkServer.Handler2", 1), "must be a dataclass instance, not None"),
-        ((1, JunkReply()), "called by service and name, as in Raft.X, not 1"),
+        ((1, JunkReply()), "called by service and name, as in Class.X, not 1"),
     ],
     ids=["no reply", "no method"],
 )

@@ -53,6 +53,11 @@ class Reports:
         """All servers have been loaded. Times in messages count from now, because loading takes real time."""
         self._began = self._now()
 
+    @property
+    def first_failure(self) -> LabFailure | None:
+        """The failure that the next method of Config raises. Its class may be the world's copy of LabFailure."""
+        return self._trial.failure
+
     # --- to be called by threads, not by the scheduler ---
 
     def fail(self, failure: LabFailure) -> None:

@@ -121,11 +121,11 @@ class Server:
             raise SolutionError(loaded.text)
 
     def make(self, role: str, peers: Sequence[Any], me: int | None, persister: Any, *args: Any) -> list[Part]:
-        """Call the solution's function for a role (see wire.Make), and return what it has made. Raises LabFailure."""
+        """Call the solution's function for a role (see wire.Create), and return what it has made. Raises LabFailure."""
         self.peers, self._persister = list(peers), persister
         self.wait_until_loaded()
         function, state, snapshot = self._functions[role], persister.ReadRaftState(), persister.ReadSnapshot()
-        question = wire.Make(next(self._ids), role, len(peers), me, state, snapshot, self._box(function, args))
+        question = wire.Create(next(self._ids), role, len(peers), me, state, snapshot, self._box(function, args))
         answer = self._wait(function, self._ask(question, wire.Done, wire.Raised))
         decode = functools.partial(wire.decode, wire.decoder(list[wire.Made]))
         made: list[wire.Made] = self._value(function, answer, decode)
@@ -209,7 +209,7 @@ class Server:
             self._shared.reports.self_deadlocks += threads.own_locks
         return threads
 
-    def _ask(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle | wire.Where, *expected: type) -> _Answer:
+    def _ask(self, question: wire.Create | wire.Ask | wire.Read | wire.Handle | wire.Where, *expected: type) -> _Answer:
         answer = _Answer(question.id, *expected)
         if self._connection.over:
             answer.arrived = True
@@ -223,6 +223,8 @@ class Server:
         answer.wait(self._scheduler)
         if not answer.arrived:
             self._silent = True
+            if (earlier := self._shared.reports.first_failure) and answer is not self._kill:
+                raise earlier  # it may be the reason
             threads = self.describe_threads(answer.question)
             about = threads.text if threads else ""
             if not about.startswith(self.name):
@@ -397,7 +399,7 @@ class Server:
         """Save without the persister's lock: no thread runs meanwhile, so none can see half of it."""
         persister = self._persister
         if persister is None:
-            raise FrameError("a state to save before Make was called")
+            raise FrameError("a state to save before it was made")
         persister._raftstate = frame.state
         if frame.snapshot is not None:
             persister._snapshot = frame.snapshot

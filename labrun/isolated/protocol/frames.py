@@ -6,7 +6,7 @@ after it.
 
     judge to server process                    answered by
         Load                                       Done, Mistake
-        Make, Ask                                  Done, Raised
+        Create, Ask                                Done, Raised
         Read                                       Done (None: it is a method), Mistake (there is none), Raised
         Handle                                     Done (None: there is no reply), Mistake
         Where                                      Threads
@@ -125,7 +125,7 @@ class Load(Frame, frozen=True):
         return [source.solution() for source in self.sources]
 
 
-class Make(Frame, frozen=True):
+class Create(Frame, frozen=True):
     """Call the solution's function for a role. The answer's value is a list of Made, which is empty for None.
 
     The function gets n ends. For a server, it then gets `me` and a persister with what the server has saved. Last come
@@ -313,7 +313,7 @@ class Made(msgspec.Struct, frozen=True):
 
 
 Answer = Done | Mistake | Raised | Threads
-ToServer = Load | Make | Ask | Read | Handle | Where | Done | Mistake
+ToServer = Load | Create | Ask | Read | Handle | Where | Done | Mistake
 Finding = Died | Complaint | Printed | LockedCall | BusyLoop | RaceReport | Verdict
 ToJudge = Call | Save | Declare | LabRequest | LabEvent | Answer | Finding
 

@@ -190,7 +190,7 @@ class SolutionServer:
         if self._lines.rest:
             self._lines.write(b"\n")
 
-    def _answer(self, question: wire.Make | wire.Ask | wire.Read | wire.Handle) -> wire.Frame:
+    def _answer(self, question: wire.Create | wire.Ask | wire.Read | wire.Handle) -> wire.Frame:
         """Let the solution do what the judge asks for."""
         value: bytes | None
         self._answering[question.id] = self._threading.get_ident()
@@ -205,7 +205,7 @@ class SolutionServer:
                     value = self._call_method(question)
                 case wire.Read():
                     return self._read_attribute(question)
-                case wire.Make():
+                case wire.Create():
                     value = self._make_server(question)
             return wire.Done(question.id, value)
         except self._verdicts:
@@ -237,7 +237,7 @@ class SolutionServer:
             return wire.Mistake(question.id, shown(str(e)))
         return wire.Done(question.id, None if callable(value) else box(copy_of(value), wire.MAX_ATTRIBUTE))
 
-    def _make_server(self, question: wire.Make) -> bytes:
+    def _make_server(self, question: wire.Create) -> bytes:
         args: list[Any] = [[self._stubs.end(number) for number in range(question.n)]]
         if question.me is not None:
             args += question.me, self._stubs.persister(question.state, question.snapshot)

@@ -247,7 +247,7 @@ class _Worlds:
         end = process_time() + MAX_COMPILING
         with warnings.catch_warnings(), importable(solution):
             warnings.simplefilter("error")  # a file with warnings is compiled by the server process, which reports them
-            for file in filter(solution.contains, solution.likely_files()):  # a sandbox may hide the shipped Raft
+            for file in filter(solution.contains, solution.likely_files()):  # a sandbox may hide the reference
                 with contextlib.suppress(Exception):  # the server process reports it
                     if file.stat().st_size < MAX_FILE and process_time() < end:
                         self._world.compile(file)

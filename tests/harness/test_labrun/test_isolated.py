@@ -535,7 +535,7 @@ def test_thread_may_end_itself_by_sys_exit(servers: Servers) -> None:
             "self.call('Raf.Echo')",
             r"LabrpcError: labrpc.Server.dispatch\(\): unknown service Raf in Raf.Echo; expecting one of \['Raft'\]",
         ),
-        ("self.call('Echo')", "LabrpcError: labrpc: a method is called by service and name, as in Raft.X, not 'Echo'"),
+        ("self.call('Echo')", "LabrpcError: labrpc: a method is called by service and name, as in Class.X, not 'Echo'"),
         ("self.call('Raft.Fails')", r"thread 'RPC handler Raft.Fails' died: KeyError: 'handler': server 1, in Fails, "),
     ],
 )
