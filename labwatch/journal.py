@@ -86,12 +86,11 @@ from labrpc.harness.command_summary import Unread as Unread
 from labrpc.harness.command_summary import summarize
 from labrpc.harness.observer import CheckStep
 from labwatch.messages import shown_length, unsent
-from raft.api import ApplyMsg
 
 SCHEMA = 1
 
 BATCH = 2000  # events that listeners get at once
-RING = 200_000  # events that a journal keeps by default. Only a Raft that floods the network causes more.
+RING = 200_000  # events that a journal keeps by default. Only a solution that floods the network causes more.
 MAX_BYTES = 64 << 20  # of the messages in a journal with a limit. A batch has at most a 64th of it.
 MAX_TEXT = 2000  # characters of a text
 MAX_LENGTH = 200  # characters of a string and elements of a list in a message
@@ -421,7 +420,8 @@ class Journal:
         digest = zlib.crc32(state, zlib.crc32(snapshot))
         self._add(Saved, server, incarnation, len(state), len(snapshot), digest)
 
-    def applied(self, server: int, incarnation: int, message: ApplyMsg) -> None:
+    def applied(self, server: int, incarnation: int, message: Any) -> None:
+        """`message` has the fields of an ApplyMsg."""
         if message.CommandValid:
             self._add(Applied, server, incarnation, message.CommandIndex, summarize(message.Command))
         elif message.SnapshotValid:

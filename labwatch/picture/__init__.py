@@ -37,9 +37,9 @@ import msgspec
 
 from labwatch.picture.data import Head, Mark, Message, Trial
 from labwatch.picture.field_data import field_data
+from labwatch.released_names import narrator_for
 from labwatch.state.recording import Recording
 from labwatch.stored_journal import converted, decode_line, read_events
-from labwatch.views.default_narrator import narrator_for
 from labwatch.views.narrator import Narrator
 
 SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "fields.js", "logs.js", "picture.js")

@@ -7,7 +7,7 @@ const MAX_PARTS = 100; // items of a list or dict that the panel shows at first
 const MAX_SUMMARY = 70; // characters of a container in one line
 
 class Owner {
-  // One instance of a Raft or a service. `changes` has the columns of its changes.
+  // One instance of a server or a service. `changes` has the columns of its changes.
   constructor(record, changes) {
     this.record = record;
     this.changes = changes;
@@ -93,8 +93,9 @@ class Owner {
 function prepareFields(trial) {
   const record = trial.fields;
   if (!record) return;
+  for (const changes of record.owners) if (changes.part === "raft") changes.part = "server"; // in older pages
   record.owners = record.owners.map((changes) => new Owner(record, changes));
-  record.variables = { raft: new Set(), service: new Set() }; // the fields that change in some instance
+  record.variables = { server: new Set(), service: new Set() }; // the fields that change in some instance
   for (const { changes } of record.owners) {
     const seen = new Set();
     for (const path of changes.path) {
@@ -106,7 +107,7 @@ function prepareFields(trial) {
 
 const isRecorded = ({ fields }, time) => Boolean(fields) && time >= fields.since && time <= (fields.until ?? Infinity);
 
-// The newest instance of a server's "raft" or "service" at a time, even if it has crashed.
+// The newest instance of a "server" or its "service" at a time, even if it has crashed.
 function ownerAt(trial, server, part, time) {
   return trial.fields.owners.findLast(
     ({ changes, times }) => changes.server === server && changes.part === part && times[0] <= time,
@@ -153,7 +154,7 @@ function fieldDetails(trial, { server, time, entry }, show) {
       : make("p", { class: "quiet" }, "no entries"),
   ];
   return [
-    ...section("raft", `fields of server ${server}`),
+    ...section("server", `fields of server ${server}`),
     ...section("service", `fields of service ${server}`),
     ...(log ? logSection : []),
   ];

@@ -20,7 +20,7 @@ const logsHeight = (trial) => (byId("logs").hidden ? 0 : trial.servers * LOG_ROW
 // at which the log begins. Return undefined if the log is unknown.
 function logAt(trial, server, time) {
   const { log } = trial.fields;
-  const owner = log && ownerAt(trial, server, "raft", time);
+  const owner = log && ownerAt(trial, server, "server", time);
   const node = owner && log.path.reduce((outer, step) => owner.part(outer, step), owner.at(time));
   const parts = node && owner.parts(node);
   if (!parts) return undefined;

@@ -42,6 +42,7 @@ class Narrator(ABC, Generic[CallType]):
     """Describes the events of one finished trial. Callers escape its texts."""
 
     protocol: ClassVar[str] = ""  # for the header of a journal
+    delivered: ClassVar[str] = "answered"  # the result of a Call that columns only count, if it got a reply
     calls: dict[int, CallType]  # those that views show, by number
 
     @abstractmethod

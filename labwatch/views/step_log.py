@@ -1,4 +1,4 @@
-"""Shorten the log of a test's steps (raft.config.Trial.events), so that it fits on a screen with the failure."""
+"""Shorten the log of a test's steps (`Trial.events` of the harness), so that it fits on a screen with the failure."""
 
 from __future__ import annotations
 

@@ -39,9 +39,9 @@ from typing import Any
 
 from labrpc.harness.wording import clipped, one_line
 from labwatch import journal as j
+from labwatch.released_names import narrator_for
 from labwatch.state.recording import Change
 from labwatch.trial_model import Call, handlers_of
-from labwatch.views.default_narrator import narrator_for
 from labwatch.views.narrator import Narrator, fields_of_reply, method_name
 
 NARROW = 20  # the minimum width of a column in characters
@@ -78,16 +78,20 @@ class _Repeated:
     names: dict[str, str] = field(default_factory=dict)  # the methods, by the names under which their Calls count
     results: dict[int, Counter[str]] = field(default_factory=dict)  # by receiver: the number of each result
 
-    def add(self, call: Call, name: str) -> None:
+    def add(self, call: Call, name: str, result: str) -> None:
         self.names[name] = method_name(call)
-        self.results.setdefault(call.sent.to, Counter())["ok" if call.delivered else "lost"] += 1
+        self.results.setdefault(call.sent.to, Counter())[result] += 1
         results = (
-            f"{to}: {' and '.join(f'{n} {result}' for result, n in sorted(counts.items(), reverse=True))}"
+            f"{to}: {' and '.join(f'{n} {result}' for result, n in sorted(counts.items(), key=_lost_last))}"
             for to, counts in sorted(self.results.items())
         )
         title = name if len(self.names) == 1 else " and ".join(dict.fromkeys(self.names.values()))
         self.row.text = _in_row(f"{_client_of(call)}{title} -> {', '.join(results)}")
         self.row.time = call.sent.time
+
+
+def _lost_last(count: tuple[str, int]) -> bool:
+    return count[0] == "lost"
 
 
 def columns(
@@ -219,7 +223,7 @@ class _RowBuilder:
         if name := narration.counted_as(call):
             if e.server not in self._repeated:
                 self._repeated[e.server] = _Repeated(self._add_row(e, e.server, ""))
-            self._repeated[e.server].add(call, name)
+            self._repeated[e.server].add(call, name, narration.delivered if call.delivered else "lost")
             return
         what, news = _in_row(narration.request(call)), narration.remark(e)
         outcome = f"{e.to}: {_in_row(_describe_outcome(call, narration))}"

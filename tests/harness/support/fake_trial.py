@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from collections.abc import Iterable
 from typing import Any
 
 import labgob
@@ -14,13 +15,13 @@ from raft.api import ApplyMsg
 class FakeTrial:
     """Reports events to a real journal. All servers have been started, and each event takes `step` seconds."""
 
-    def __init__(self, servers: int = 3, step: float = 0.01) -> None:
+    def __init__(self, servers: int = 3, step: float = 0.01, limit: int | None = None) -> None:
         self.servers = servers
         self.step = step
         self.now = 0.0  # add to it to let time pass
         self.calls = itertools.count(1)
         self.incarnations = dict.fromkeys(range(servers), 0)
-        self.journal = Journal(self._tick)
+        self.journal = Journal(self._tick, limit)
         self.journal.began_trial(servers)
         for server in range(servers):
             self.start(server)
@@ -38,8 +39,23 @@ class FakeTrial:
 
     def start(self, server: int) -> None:
         self.incarnations[server] += 1
-        ends = [f"{server}.{self.incarnations[server]} to {to}" for to in range(self.servers)]
+        peers = next(group for group in self.journal.groups if server in group)
+        ends = [f"{server}.{self.incarnations[server]} to {to}" for to in peers]
         self.journal.started(server, self.incarnations[server], ends)
+
+    def add_group(self, servers: int) -> None:
+        numbers = range(self.servers, self.servers + servers)
+        self.servers += servers
+        self.incarnations |= dict.fromkeys(numbers, 0)
+        self.journal.added_group(numbers)
+        for server in numbers:
+            self.start(server)
+
+    def connect_ends(self, sender: int, receivers: Iterable[int]) -> None:
+        """Let a client, which has a negative number, or a server call servers that are not its peers."""
+        incarnation = self.incarnations.setdefault(sender, 1)
+        for to in receivers:
+            self.journal.made_end(f"{sender}.{incarnation} to {to}", sender, incarnation, to)
 
     def crash(self, server: int) -> None:
         self.journal.crashed(server)

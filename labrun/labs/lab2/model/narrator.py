@@ -41,6 +41,7 @@ class RaftNarrator(Narrator[RaftCall]):
     """Describes the Calls between Rafts. The Calls of clerks are left out, because the history shows their results."""
 
     protocol = "raft"
+    delivered = "ok"
 
     def __init__(self, events: Sequence[j.Event]) -> None:
         self._history = History(events)

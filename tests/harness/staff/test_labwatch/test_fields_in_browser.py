@@ -95,7 +95,7 @@ def click(shown: Page, selector: str) -> None:
 
 
 def rows(shown: Page, part: str) -> list[str]:
-    """Return the panel's rows of "raft", "service" or "log"."""
+    """Return the panel's rows of "server", "service" or "log"."""
     texts = shown.value(f"[...document.querySelectorAll('[data-part={part}] > li')].map((row) => row.innerText)")
     return [" ".join(text.split()) for text in texts]
 
@@ -125,14 +125,14 @@ def diverging_logs() -> list[Change]:
 def test_click_on_a_server_shows_its_fields_and_log_with_their_lines(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, diverging_logs())
     click_lane(shown, 1, 7)
-    assert rows(shown, "raft")[1] == "vote 0 6.000 s in f (my.py:31)"
+    assert rows(shown, "server")[1] == "vote 0 6.000 s in f (my.py:31)"
     assert rows(shown, "log") == [
         "1 Entry(term=1, command='a') 1.000 s in f (my.py:1)",
         "2 Entry(term=3, command='d') 6.000 s in f (my.py:30)",
     ]
     assert "unchanged: me" in panel(shown)
-    click(shown, "[data-part=raft] > li:nth-child(2) .origin")  # goes to the moment before that change
-    assert rows(shown, "raft")[1] == "vote 2 2.000 s in f (my.py:10)"
+    click(shown, "[data-part=server] > li:nth-child(2) .origin")  # goes to the moment before that change
+    assert rows(shown, "server")[1] == "vote 2 2.000 s in f (my.py:10)"
     assert len(rows(shown, "log")) == 3
     assert shown.complaints == []
 
@@ -179,13 +179,15 @@ def test_changes_inside_dicts_sets_and_objects(chromium, tmp_path):
     ]
     shown = open_changes(chromium, tmp_path, changes)
     click_lane(shown, 0, 7)
-    assert rows(shown, "raft") == [
+    assert rows(shown, "server") == [
         "peers {1: Peer(match=0), 2: Peer(match=8)} 2.000 s in f (my.py:2)",
         "votes {2} 4.000 s in f (my.py:4)",
         "next [1, 9] 5.000 s in f (my.py:5)",
     ]
-    click(shown, "[data-part=raft] summary")
-    assert "[1] Peer(match=0) 1.000 s in f (my.py:1) [2] Peer(match=8) 2.000 s in f (my.py:2)" in rows(shown, "raft")[0]
+    click(shown, "[data-part=server] summary")
+    assert (
+        "[1] Peer(match=0) 1.000 s in f (my.py:1) [2] Peer(match=8) 2.000 s in f (my.py:2)" in rows(shown, "server")[0]
+    )
     assert shown.value("document.getElementById('show-logs').hidden")
 
 
@@ -248,7 +250,7 @@ def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, diverging_logs(), since=1, until=6)
     click_lane(shown, 1, 8)
     assert "recorded from 1.000 s to 6.000 s" in panel(shown)
-    assert rows(shown, "raft") == []
+    assert rows(shown, "server") == []
 
 
 def test_too_many_changes_keep_their_end_and_the_values_before_it(chromium, tmp_path, monkeypatch):
@@ -258,7 +260,7 @@ def test_too_many_changes_keep_their_end_and_the_values_before_it(chromium, tmp_
     shown = open_changes(chromium, tmp_path, [change(0.5, "term", 1), change(0.6, "term", 2, 1), *timers])
     assert (tmp_path / "page.html").stat().st_size < len(page([])) + 6000
     click_lane(shown, 0, 9.5)
-    assert rows(shown, "raft") == [f"timer {timers[-1].new!r} 8.996 s in f (my.py:1)"]
+    assert rows(shown, "server") == [f"timer {timers[-1].new!r} 8.996 s in f (my.py:1)"]
     assert "term 2before " in shown.value("document.querySelector('#panel details').textContent")
     click_lane(shown, 0, 2)
     assert "--watch prints them" in panel(shown)
@@ -270,6 +272,6 @@ def test_names_and_values_are_shown_as_text(chromium, tmp_path):
         chromium, tmp_path, [change(1, name, 0), change(2, name, Object(name, {name: {name: name}}), 0)]
     )
     click_lane(shown, 0, 5)
-    assert HOSTILE[0] in shown.value("document.querySelector('[data-part=raft]').textContent")
+    assert HOSTILE[0] in shown.value("document.querySelector('[data-part=server]').textContent")
     assert shown.value("document.querySelectorAll('#panel script, #panel img').length") == 0
     assert shown.complaints == []
