@@ -477,10 +477,10 @@ class Painter {
     this.c.font = `10px ${FONT}`;
     this.c.fillStyle = this.theme.muted;
     this.words.forEach((word) => this.putText(...word));
-    this.marked().forEach((i) => this.putLabels(i));
-    if (chosen.hover !== undefined) this.putLabels(chosen.hover);
-    if (this.seen > MOST_LABELS) return;
-    for (let k = 0; k < this.seen; k++) this.putLabels(this.inView[k]);
+    const labelled = new Set(this.marked());
+    if (chosen.hover !== undefined) labelled.add(chosen.hover);
+    if (this.seen <= MOST_LABELS) for (let k = 0; k < this.seen; k++) labelled.add(this.inView[k]);
+    for (const i of labelled) this.putLabels(i);
   }
 
   // The selected message, or the messages that the selected alarm names.
