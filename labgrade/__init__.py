@@ -1,4 +1,4 @@
-"""For staff: grade a class, test the harness on broken Rafts, and write the handout, which omits this package."""
+"""For staff: grade a class, test the harness on broken solutions, and write the handout without this package."""
 
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,7 @@
-"""`python -m labgrade`: grade submissions, explain a grade, test the harness on broken Rafts, and hand out the lab.
+"""`python -m labgrade`: grade submissions, explain a grade, test the harness on broken solutions, make handouts.
 
-Each command explains its options with --help. The exit status is 0 for success, 1 if a broken Raft was not caught as it
-should be, 2 for a mistake in the command, 130 after Ctrl-C, and 141 if the reader of the output has gone.
+Each command explains its options with --help. The exit status is 0 for success, 1 if the gallery contradicts its
+docstrings, 2 for a mistake in the command, 130 after Ctrl-C, and 141 if the reader of the output has gone.
 """
 
 from __future__ import annotations
@@ -51,12 +51,14 @@ from labgrade.students.readings import NameReader
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.cores import usable_cores
-from labrun.parts import ALL_PARTS, PARTS
+from labrun.labs import DEFAULT_LAB, PARTS
+from labrun.labs.own import FILE_NAME
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
-POLICY_FILE = f"a TOML file with the keys below, or a part for its ready policy: {', '.join(ALL_PARTS)}"
+POLICY_FILE = f"a TOML file with the keys below, or a part for its ready policy: {', '.join(PARTS)}"
+OWN_LAB = f"the folder of a lab of your own (default: the {FILE_NAME} around the policy, or around this folder)"
 ROSTER = "the class list: Moodle's grading worksheet, Canvas's gradebook, or a table with names and IDs (kept in --out)"
 GROUPS = "a table with the students' groups, such as Canvas exports for a group set (kept in --out)"
 CLUSTER = "run on Dask workers: a scheduler's address or file (docs/platforms.md)"
@@ -83,7 +85,7 @@ def _with_command(arguments: list[str]) -> list[str]:
 
 
 def _parser() -> argparse.ArgumentParser:
-    does = "Grade submissions, explain grades, test the harness on broken Rafts, and hand out the lab."
+    does = "Grade submissions, explain grades, test the harness on broken solutions, and hand out the lab."
     parser = argparse.ArgumentParser(prog="python -m labgrade", description=does)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
 
@@ -95,6 +97,7 @@ def _parser() -> argparse.ArgumentParser:
         if policy:
             added.epilog, added.formatter_class = POLICY, argparse.RawDescriptionHelpFormatter
             added.add_argument("--policy", type=_policy_file, metavar="FILE", help=POLICY_FILE)
+            added.add_argument("--lab", metavar="FOLDER", help=OWN_LAB)
             added.add_argument("--with", dest="tests", **_repeatable("FILE"), help="a lab test of your own, test_*.py")
         return added.add_argument
 
@@ -111,14 +114,14 @@ def _parser() -> argparse.ArgumentParser:
     add("--memory", type=int, metavar="MB", help=f"memory of one server ({DEFAULTS.memory})")
     add("--rule", choices=get_args(scoring.Rule), help=f"points only if all trials pass, or by share ({DEFAULTS.rule})")
     add("--points", action="append", type=_points, metavar="TEST=P", help=f"points for a test ({scoring.POINTS:g})")
-    add("--paper", choices=get_args(Paper), help=f"for broken rules of the Raft paper ({DEFAULTS.paper})")
+    add("--paper", choices=get_args(Paper), help=f"for broken rules of the lab's paper ({DEFAULTS.paper})")
     add("--give-up", type=int, metavar="K", help=f"end a test after K slow failures ({DEFAULTS.give_up}; 0: never)")
     add("--hunt", type=int, metavar="N", help=f"N scenarios for each part with a passed test ({DEFAULTS.hunt})")
 
     add = command(_regrade, "run all trials of a submission again, and write the results of the class")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     add("names", nargs="+", metavar="NAME", help="as for explain")
-    add("--file", metavar="FILE", help="the file to grade from now on: one of its several Rafts, or another path")
+    add("--file", metavar="FILE", help="the file to grade from now on: one of its several solutions, or another path")
     _add_processes(add)
     add("--cluster", metavar="ADDRESS", help=CLUSTER)
 
@@ -142,7 +145,7 @@ def _parser() -> argparse.ArgumentParser:
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     add("name", metavar="NAME", help="the submission, or its student's name, ID or e-mail address, or a beginning")
     add("test", nargs="?", type=_test, default="", metavar="TEST", help="only this test, with its log")
-    add("--which-half", action="store_true", help="lab 3: run failed tests again with the reference Raft and service")
+    add("--which-half", action="store_true", help="run failed tests again with the reference for each half")
 
     add = command(_repeat, "repeat a submission's first failed trial in the sandbox")
     add("out", type=Path, metavar="OUT", help="the folder with the results")
@@ -155,7 +158,7 @@ def _parser() -> argparse.ArgumentParser:
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     _add_class_list(add)
 
-    add = command(_gallery, "show which broken Rafts the lab's tests catch, and how often")
+    add = command(_gallery, "show which broken solutions the lab's tests catch, and how often")
     _add_common(add)
     add("--real", action="store_const", dest="mode", const="real", help="real threads, instead of virtual time")
     add("--only", **_repeatable("NAME"), help="only this bug, of any part; repeat for several")
@@ -163,7 +166,7 @@ def _parser() -> argparse.ArgumentParser:
 
     add = command(_handout, "make or update the folder that students get, without solutions", policy=True)
     add("folder", type=Path, metavar="DIR", help="a new folder, or with --update a student's")
-    add("--part", choices=ALL_PARTS, help="its last part (2D, or the ready policy's; with --update, as before)")
+    add("--part", help=f"its last part ({DEFAULT_LAB.parts[-1].name}, or the ready policy's; with --update, as before)")
     add("--without-harness-tests", dest="harness", action="store_false", help="leave out the tests of the harness")
     add("--update", action="store_true", help="update a student's folder to this lab, and keep the student's files")
 
@@ -210,7 +213,7 @@ def _at_least_one(text: str) -> int:
 
 def _policy_file(text: str) -> Path:
     """The file that --policy names. The name of a part means its ready policy, unless a file has that name."""
-    is_ready = text.upper() in ALL_PARTS and not Path(text).is_file()
+    is_ready = text.upper() in PARTS and not Path(text).is_file()
     return READY_POLICIES / f"{text.upper()}.toml" if is_ready else Path(text)
 
 
@@ -224,11 +227,11 @@ def _points(text: str) -> tuple[str, float]:
     try:
         return _test(test), float(points)
     except ValueError:
-        raise argparse.ArgumentTypeError(f"TEST=P, such as TestReElection2A=20, not {text!r}") from None
+        raise argparse.ArgumentTypeError(f"TEST=P, with a test's name and its points, not {text!r}") from None
 
 
 def _gallery(options: argparse.Namespace) -> int:
-    known = PARTS if options.hunt else ALL_PARTS
+    known = [part.name for part in DEFAULT_LAB.parts] if options.hunt else list(PARTS)
     try:
         parts = selected_markers(options.parts or (" or ".join(known) if options.only else DEFAULTS.parts), known)
     except SyntaxError as e:
@@ -241,7 +244,7 @@ def _gallery(options: argparse.Namespace) -> int:
         seeds = range(options.seed or 1, (options.seed or 1) + (options.trials or HUNTS))
         gallery.hunt_gallery(gallery.select(parts, options.only), seeds, options.processes)
         return 0
-    grading = policy.read(None, trials=options.trials, seed=options.seed, mode=options.mode or "sim")
+    grading = policy.read(None, lab="", trials=options.trials, seed=options.seed, mode=options.mode or "sim")
     return gallery.run_gallery(parts, grading, options.processes, options.only)
 
 
@@ -255,7 +258,7 @@ def _grade(options: argparse.Namespace) -> None:
     out = options.out.absolute()
     course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
     roster = load_roster(out, options.roster, options.groups)
-    found, notes = read_class(options.submissions, out, roster, course_files)
+    found, notes = read_class(options.submissions, out, roster, course_files, grading.syllabus.piece)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
     grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), notes)
 
@@ -317,27 +320,30 @@ def _return(options: argparse.Namespace) -> None:
 
 
 def _handout(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests)
+    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
     names = collect(grading) if options.policy else {}
     described = grading if options.policy else None
-    if options.policy and options.policy.parent == READY_POLICIES:
-        part = options.part or grading.parts
-    else:
-        part = options.part or ("2A" if options.update else "2D")  # an update removes no part
-    made = Handout(part, list(map(Path, grading.tests)), options.harness, described, names)
+    syllabus, part = grading.syllabus, options.part or ""
+    if part not in ("", *syllabus.parts):
+        raise GradingError(f"--part {part}: the parts are {', '.join(syllabus.parts)}")
+    if not part and options.policy and options.policy.parent == READY_POLICIES:
+        part = grading.parts
+    elif not part and options.update:
+        part = syllabus.first.parts[0].name  # an update removes no part
+    made = Handout(part, list(map(Path, grading.tests)), options.harness, described, names, syllabus)
     lines = made.update(options.folder) if options.update else made.make(options.folder)
     print("\n".join(lines))
 
 
 def _gradescope(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests)
+    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
     collect(grading)
     autograder.make_zip(options.file, grading, options.seconds, options.memory)
     print(f"{options.file}: upload it under Configure Autograder")
 
 
 def _classroom(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests)
+    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
     print("\n".join(make_classroom(options.folder, grading, collect(grading))))
 
 

@@ -1,14 +1,14 @@
 """The autograder for Gradescope: the zip for "Configure Autograder", and the program that grades a submission there.
 
 `make_zip` writes the zip. It contains `setup.sh`, `run_autograder`, the lab and its grader without solutions (`lab/`),
-and the policy with the course's own tests (`course/`).
+and the policy with the course's own tests or the public files of its own lab (`course/`).
 
 Gradescope unpacks it into /autograder/source and runs setup.sh once. For each submission it runs run_autograder as root
 in a new container, which calls `main`. By default this may take ten minutes, 768 MB of memory and half a processor.
 
 `main` first writes a result that says "not finished", in case Gradescope ends the container. Then it runs the first
 trial of each test, the second one of each, and so on, until the time is up. The other trials have the cause `not_run`.
-By default they count as failed; otherwise a slow Raft would be tested less often.
+By default they count as failed; otherwise a slow solution would be tested less often.
 
 If some tests hang, the others still run: each trial in virtual time has a share of the time, and if all trials of a
 test must pass, the test ends with the first one that hangs. Trials in real time run side by side, because they mostly
@@ -35,7 +35,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file, scratch_folder, stopping_on_signals
 from labgrade.base.selection import collect
-from labgrade.handout.contents import TEMPLATES, write_autograder
+from labgrade.handout.lab_copy import TEMPLATES, write_autograder
 from labgrade.results.publish import publish
 from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import Runner
@@ -52,7 +52,6 @@ SIDE_BY_SIDE = 2  # trials in real time at once
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
-    tests = [Path(name) for name in dict.fromkeys(grading.tests)]
     try:
         with scratch_folder() as scratch:
             lab = scratch / "lab"
@@ -62,11 +61,11 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
                     runnable = zipfile.ZipInfo(name)
                     runnable.external_attr = 0o100755 << 16
                     whole.writestr(runnable, (TEMPLATES / name).read_bytes())
-                policy = asdict(replace(grading, tests=[test.name for test in tests]))
+                policy = asdict(grading.moved_to(Path()))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
                 whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
-                for test in tests:
-                    whole.write(test, f"course/{test.name}")
+                for name, path in grading.course_files().items():
+                    whole.write(path, f"course/{name}")
                 for path in sorted(path for path in lab.rglob("*") if path.is_file()):
                     whole.write(path, path.relative_to(scratch))
     except OSError as e:
@@ -97,15 +96,15 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     memory = int(os.environ.get("AUTOGRADER_MEMORY", container["memory"]))
     end = began + seconds - max(seconds * RESERVE, MIN_RESERVE)
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
-    policy = replace(policy, tests=[str(root / "source/course" / name) for name in policy.tests])
+    policy = policy.moved_to(root / "source/course")
     rest = max(memory - GRADER, GRADER)
     at_once = 1 if policy.virtual("trials") else SIDE_BY_SIDE
     policy = replace(policy, memory=min(policy.memory, rest), memory_in_all=rest // at_once)
-    (submission,) = look([root / "submission"])
+    (submission,) = look([root / "submission"], piece=policy.syllabus.piece)
     submission = replace(submission, late=is_late_on_gradescope(root / "submission_metadata.json"))
     tests = collect(policy)
     if policy.virtual("trials"):
-        # Processor time: on half a processor, four tests may hang, and a slow Raft can still pass.
+        # Processor time: on half a processor, four tests may hang, and a slow solution can still pass.
         policy = replace(policy, timeout=min(policy.limit, seconds / 10))
     if policy.rule == "all":
         policy = replace(policy, give_up=1)  # the test has lost its points, and the others need the time

@@ -16,8 +16,9 @@ _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness
 
 DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
+STAFF_FOLDERS = [HOME / "labgrade", HARNESS_TESTS] if _IN_CHECKOUT else [HOME / "labgrade"]
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
-READY_POLICIES = HOME / "labgrade" / "policies"  # one for each part, such as 2A.toml
+READY_POLICIES = HOME / "labgrade" / "policies"  # a file PART.toml for each part of this project's labs
 
 
 def lab_tests() -> list[Path]:

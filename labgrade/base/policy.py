@@ -1,6 +1,7 @@
 """The settings of a grading, from a TOML file and the command line, which takes precedence.
 
     [tool.labgrade]                       # in the file that --policy names
+    lab = ""                              # or the folder of a lab of your own, with its lab.toml
     parts = "2A or 2B"                    # as for pytest's -m
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
     trials = 50                           # of each test
@@ -10,9 +11,9 @@
     hunt = 500                            # scenarios to hunt with, in each part with a passed test (0: no hunt)
     hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
     late_penalty = 0.2                    # the share of the points that a late submission loses, 0 to 1
-    paper = "fail"                        # a broken rule of the Raft paper: "off", "warn" (only listed) or "fail"
+    paper = "fail"                        # a broken rule of the lab's paper: "off", "warn" (only listed) or "fail"
     extended_rules = "count"              # they count like the other rules; "list" (cost no points) or "off"
-    not_run = "fail"                      # trials without time to run; or "leave out", so slow Rafts are tested less
+    not_run = "fail"                      # trials without time to run; or "leave out", so slow solutions run fewer
     give_up = 3                           # slow failures in a row, after which a test's other trials fail unrun
     timeout = 60                          # s for one trial: of real time, or in virtual time of processor time
     memory = 1024                         # MB for one server
@@ -28,9 +29,10 @@ from __future__ import annotations
 
 import difflib
 import io
+import os
 import tomllib
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, fields
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 
@@ -39,13 +41,15 @@ from msgspec import Meta
 
 from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import lab_tests
+from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
-from labrun.parts import ALL_PARTS, SERVICE_TEST_FILES
+from labrun.labs import DEFAULT_LAB, lab_of_name
+from labrun.labs.own import FILE_NAME, LabError, own_lab_around
+from labrun.labs.record import Lab
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 
 Mode = Literal["real", "sim", "race"]
@@ -59,15 +63,15 @@ Share = Annotated[float, Meta(ge=0, le=1)]
 MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
-"""s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct Raft needs.
-One that saves its whole log at each change takes 110 s for TestReliableChurn2C on a 2 GHz Xeon."""
+"""s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct solution
+needs. One that saves its whole log at each change takes 110 s for the longest test on a 2 GHz Xeon."""
 
 
 @dataclass(frozen=True)
 class Grading:
     """The settings on which the results of a grading depend, apart from the submissions."""
 
-    parts: str = "2A"  # as for pytest's -m; lab 3 is graded only if this names 3A or 3B
+    parts: str = DEFAULT_LAB.parts[0].name  # as for pytest's -m; a later lab is graded only if this names its parts
     trials: Positive = 20  # of each test
     confirm: Count = 0  # added to `trials`: in earlier releases only these trials were isolated, and now all are
     seed: Count = 0  # of the first trial
@@ -84,16 +88,32 @@ class Grading:
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
     late_penalty: Share = 0.0  # the share of its points that a late submission loses
     paper: Paper = "warn"  # whether a broken rule of the paper is listed or a failure
-    extended_rules: ExtendedRules = "list"  # whether they can cost points (labrun.labs.lab2.rules.EXTENDED_RULES)
+    extended_rules: ExtendedRules = "list"  # whether they can cost points
     not_run: NotRun = "fail"  # how trials count for which there was no time (labgrade.autograder)
     tests: list[str] = field(default_factory=list)  # files with lab tests of the course's own, absolute
     assignment: str = ""  # its name in Canvas's gradebook
-    trusted: bool = False  # whether submissions may use the shipped Raft, as the gallery does
+    trusted: bool = False  # whether submissions may use the reference solutions, as the gallery does
+    lab: str = ""  # the folder of an instructor's own lab, absolute; "" for the labs of this project
 
     @property
     def syllabus(self) -> Syllabus:
-        """The labs whose tests may be graded."""
-        return Syllabus()
+        """The labs whose tests may be graded. Raises GradingError if the folder of an own lab is gone."""
+        return Syllabus.of(self.lab)
+
+    def lab_of(self, test: str, part: str) -> Lab:
+        """Return the lab of a graded test or of a hunt."""
+        return self.syllabus.own_lab or lab_of_name(test, map(Path, self.tests), part)
+
+    def course_files(self) -> dict[str, Path]:
+        """Return the files that another machine needs, by their paths in one folder. Raises GradingError."""
+        tests = list(map(Path, self.tests))
+        lab = self.syllabus.own_lab
+        return public_files(lab, tests) if lab else {test.name: test for test in tests}
+
+    def moved_to(self, folder: Path) -> Grading:
+        """Return the settings for a copy of the `course_files` in a folder."""
+        tests = [str(folder / Path(test).name) for test in self.tests]
+        return replace(self, tests=tests, lab=str(folder) if self.lab else "")
 
     @property
     def limit(self) -> float:
@@ -132,7 +152,8 @@ class Grading:
     def fixed_settings(self) -> dict[str, Any]:
         """Return the settings that affect a trial's record. Only the others may change when a grading is continued."""
         names = ("seed", "mode", "limit", "memory", "give_up", "paper", "extended_rules", "trusted")
-        return {name: getattr(self, name) for name in names}
+        own_lab = self.syllabus.own_lab
+        return {name: getattr(self, name) for name in names} | {"own_lab": own_lab.name if own_lab else None}
 
 
 KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_all")]
@@ -143,22 +164,58 @@ def read(policy: Path | None, **given: Any) -> Grading:
     """Return the policy file's settings, replaced by those `given` that are not None. Raises GradingError."""
     values: dict[str, Any] = {}
     own_tests = [Path(name).absolute() for name in given.pop("tests", None) or []]
+    lab = given.pop("lab", None)
     if policy is not None:
         values = {name: _converted(name, value, str(policy)) for name, value in _table(policy).items()}
         own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
+        if lab is None and "lab" in values:
+            lab = policy.parent / values["lab"] if values["lab"] else ""
     given = {name: value for name, value in given.items() if value is not None}
     if "points" in given:  # of some tests; the others keep those of the policy
         given["points"] = values.get("points", {}) | given["points"]
     values |= {name: _converted(name, value, "the command line") for name, value in given.items()}
-    taken = [*(file for file in lab_tests() if file.name not in SERVICE_TEST_FILES), *own_tests]
-    for path in own_tests:
+    if lab is None:
+        lab = _lab_around(policy.parent if policy else Path())
+    values["lab"] = os.path.abspath(lab) if lab else ""
+    syllabus = Syllabus.of(values["lab"])
+    if syllabus.own_lab:
+        own_tests = [Path(os.path.abspath(test)) for test in own_tests]  # as the lab's folder is spelled
+    _check_own_tests(own_tests, syllabus)
+    values["tests"] = list(map(str, own_tests))
+    return _for_own_lab(values, syllabus.own_lab) if syllabus.own_lab else Grading(**values)
+
+
+def _lab_around(folder: Path) -> str:
+    """The folder of the instructor's own lab in which a folder lies, or ""."""
+    try:
+        lab = own_lab_around(folder)
+    except LabError as e:
+        raise GradingError(str(e)) from None
+    return str(lab.home) if lab else ""
+
+
+def _check_own_tests(tests: Sequence[Path], syllabus: Syllabus) -> None:
+    replaceable = {part.file for part in syllabus.later_parts}
+    taken = [*(file for file in syllabus.test_files if file.name not in replaceable), *tests]
+    for path in tests:
         if not path.is_file() or not path.name.startswith("test_") or path.suffix != ".py":
             raise GradingError(f"tests: there is no file {path}, or its name is not test_*.py")
+        if syllabus.own_lab and path.parent != syllabus.own_lab.tests:
+            raise GradingError(f"tests: {path} must lie beside {syllabus.own_lab.home / FILE_NAME}")
         for other in taken:  # students get all of them in one folder
             if other.name == path.name and other.resolve() != path.resolve():
                 raise GradingError(f"tests: {path}: there is another {path.name}, {other}: rename yours")
-    values["tests"] = list(map(str, own_tests))
-    return Grading(**values)
+
+
+def _for_own_lab(values: dict[str, Any], lab: Lab) -> Grading:
+    """Return the settings for an instructor's own lab. It has no rules or hunts, and all parts are the default."""
+    fixed = {"paper": "off", "extended_rules": "off", "hunt": 0, "hunt_cost": 0}
+    for name, value in fixed.items():
+        if values.get(name, value) != value:
+            raise GradingError(f"{name} does not apply to {lab.name}, which has no rules and no hunts: remove it")
+    grading = Grading(**{"parts": " or ".join(part.name for part in lab.parts), **values, **fixed})
+    grading.course_files()  # reports missing files, and those that need the solution
+    return grading
 
 
 def _converted(name: str, value: Any, source: str) -> Any:
@@ -189,27 +246,11 @@ def _table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
-def in_order(parts: Iterable[str]) -> list[str]:
-    """Return each of the parts once, in the lab's order."""
-    named = dict.fromkeys(filter(None, parts))
-    return [*(part for part in ALL_PARTS if part in named), *(part for part in named if part not in ALL_PARTS)]
-
-
-def parts_in_words(parts: Iterable[str]) -> str:
-    """Name some parts: "part 2A", "parts 2A and 2C" or "parts 2A to 2C"."""
-    parts = in_order(parts)
-    if len(parts) < 2:
-        return f"part {parts[0]}" if parts else "the course"
-    if len(parts) > 2 and " ".join(parts) in " ".join(ALL_PARTS):
-        return f"parts {parts[0]} to {parts[-1]}"
-    return f"parts {', '.join(parts[:-1])} and {parts[-1]}"
-
-
 def in_words(g: Grading, tests: Mapping[str, str]) -> str:
     """Describe the policy to students, in Markdown. `tests` has the part of each graded test by its name."""
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
-    said = [f"Each test of {parts_in_words(tests.values())} has {counted(g.all_trials, 'trial')} {how}"]
+    said = [f"Each test of {g.syllabus.in_words(tests.values())} has {counted(g.all_trials, 'trial')} {how}"]
     if g.rule == "all":
         said.append("A test has its points if all of its trials pass, and no points if one fails")
     else:
@@ -217,10 +258,10 @@ def in_words(g: Grading, tests: Mapping[str, str]) -> str:
     if g.warning_cost:
         what = "a warning of labgob's, or a thread that outlives Kill"
         if g.paper == "warn":
-            what = f"a broken rule of the Raft paper, {what}"
+            what = f"a broken rule of the {g.syllabus.piece.name} paper, {what}"
         said.append(f"A test that passes with a warning ({what}) loses {100 * g.warning_cost:g}% of its points")
     if g.paper == "fail":
-        said.append("A trial also fails if it breaks a rule of the Raft paper (`--paper`)")
+        said.append(f"A trial also fails if it breaks a rule of the {g.syllabus.piece.name} paper (`--paper`)")
     if g.extended_rules != "count" and (g.paper == "fail" or (g.paper == "warn" and g.warning_cost) or g.hunt_cost):
         said.append(f"The extended rules cost no points (`--extended-rules {g.extended_rules}`)")
     if g.hunt and g.hunt_cost:

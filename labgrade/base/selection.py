@@ -13,12 +13,11 @@ from pathlib import Path
 import pytest
 
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import additional_libraries, lab_tests
+from labgrade.base.paths import additional_libraries
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
-from labrun import HOME, TESTS
-from labrun.lab_files import RAFT_SKELETON
-from labrun.parts import SERVICE_PARTS, SERVICE_TEST_FILES
+from labgrade.base.syllabus import Syllabus
+from labrun import HOME
 from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error
@@ -26,23 +25,28 @@ MAX_OUTPUT = 1000  # characters of pytest's, in an error
 
 def pytest_arguments(g: Grading) -> list[str]:
     """Return pytest's arguments for the lab's tests and the course's own, without settings of the current folder."""
+    root = g.syllabus.first.tests
     return [
         *map(str, files_of_lab(g)),
         *g.tests,
-        *(f"--rootdir={TESTS}", f"--confcutdir={TESTS}", f"-c={os.devnull}", "-q"),
+        *(f"--rootdir={root}", f"--confcutdir={root}", f"-c={os.devnull}", "-q"),
         *("-p", "no:cacheprovider", "-p", "no:hypothesispytest"),  # hypothesis's plugin imports all of hypothesis
         *("-m", g.parts, f"--seed={g.seed}"),
     ]
 
 
 def files_of_lab(g: Grading) -> list[Path]:
-    """Return the lab's test files, with lab 3 only if `parts` names 3A or 3B. So "not 2D" means 2A to 2C.
+    """Return the labs' test files, with a later lab only if `parts` names one of its parts.
 
-    A course's own test_3a.py or test_3b.py replaces the lab's lab 3.
+    A course's own file with the name of a later lab's tests replaces that lab.
     """
-    is_named = any(part in g.parts for part in SERVICE_PARTS)
-    is_replaced = any(Path(file).name in SERVICE_TEST_FILES for file in g.tests)
-    return [file for file in lab_tests() if file.name not in SERVICE_TEST_FILES or (is_named and not is_replaced)]
+    syllabus, own = g.syllabus, {Path(file).name for file in g.tests}
+    left_out: set[str] = set()
+    for lab in syllabus.labs[1:]:
+        files = {part.file for part in lab.parts}
+        if files & own or not any(part.name in g.parts for part in lab.parts):
+            left_out |= files
+    return [file for file in syllabus.test_files if file.name not in left_out]
 
 
 def collect(g: Grading) -> dict[str, str]:
@@ -59,23 +63,31 @@ def collect(g: Grading) -> dict[str, str]:
     twice = [test for test, times in Counter(trial.test for trial in listing.tests).items() if times > 1]
     if twice:
         raise GradingError(f"there are two tests called {twice[0]}: give their parameters different ids")
-    files = {(TESTS / trial.file).resolve() for trial in listing.tests}
+    files = {(g.syllabus.first.tests / trial.file).resolve() for trial in listing.tests}
     for file in map(Path, g.tests):
         if file.resolve() not in files:
-            raise GradingError(
-                f"{file} has no test of part {g.parts}: it needs functions Test...2A(make_config) and the line "
-                'pytestmark = getattr(pytest.mark, "2A"). For another part, set `parts`, such as "2A or 2B"'
-            )
-    unknown = g.points.keys() - {*tests, *listing.deselected} - _defined_in(set(lab_tests()) - set(files_of_lab(g)))
+            raise GradingError(f"{file} has no test of part {g.parts}: {_advice_on_parts(g.syllabus)}")
+    others = set(g.syllabus.test_files) - set(files_of_lab(g))
+    unknown = g.points.keys() - {*tests, *listing.deselected} - _defined_in(others)
     if unknown:
         raise GradingError(f"points: there is no test {min(unknown)} among {', '.join(tests)}")
     return tests
 
 
+def _advice_on_parts(syllabus: Syllabus) -> str:
+    first, *others = syllabus.parts
+    suffix = "" if syllabus.own_lab else first
+    advice = (
+        f'it needs functions Test...{suffix}(make_config) and the line pytestmark = getattr(pytest.mark, "{first}")'
+    )
+    return f'{advice}. For another part, set `parts`, such as "{first} or {others[0]}"' if others else advice
+
+
 def _list_tests(g: Grading) -> Listing:
     """Let a worker collect the tests. Raises GradingError if it fails, or finds none."""
     command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
-    command += [f"--raft={RAFT_SKELETON}"]
+    lab, piece = g.syllabus.first, g.syllabus.piece
+    command += [f"{piece.option}={lab.home / (piece.files[0].skeleton or lab.parts[0].file)}"]  # it is not executed
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
     environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
     with scratch_folder() as folder:

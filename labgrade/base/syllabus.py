@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
+from labgrade.base.paths import lab_tests
+from labrpc.harness.wording import joined
 from labrun.labs import LABS
 from labrun.labs.own import FILE_NAME, LabError, own_lab_in
 from labrun.labs.record import Lab, Part, Piece
@@ -64,13 +67,32 @@ class Syllabus:
 
     @property
     def test_files(self) -> list[Path]:
-        """The files of the labs' tests. A course may have added some to this project's, also in subfolders."""
-        folder = self.first.tests
-        if self.own_lab:
-            return [folder / part.file for part in self.first.parts]
-        return sorted(file for file in folder.rglob("test_*.py") if "harness" not in file.relative_to(folder).parts)
+        """The files of the labs' tests."""
+        return [self.first.tests / part.file for part in self.first.parts] if self.own_lab else lab_tests()
+
+    def labs_with(self, parts: Collection[str]) -> list[Lab]:
+        """Return the labs to which some of these parts belong."""
+        return [lab for lab in self.labs if any(map(lab.part, parts))]
+
+    def pages_of(self, parts: Collection[str]) -> list[str]:
+        """Return the pages that students need for these parts."""
+        return [page for lab in self.labs_with(parts) for page in lab.pages]
 
     def parts_until(self, last: str) -> list[str]:
         """Return the names of a part and of the parts before it."""
         names = list(self.parts)
         return names[: names.index(last) + 1]
+
+    def in_order(self, parts: Iterable[str]) -> list[str]:
+        """Return each of the parts once, in the labs' order."""
+        named = dict.fromkeys(filter(None, parts))
+        return [*(part for part in self.parts if part in named), *(part for part in named if part not in self.parts)]
+
+    def in_words(self, parts: Iterable[str]) -> str:
+        """Name some parts: "part A", "parts A and C" or "parts A to C"."""
+        parts = self.in_order(parts)
+        if len(parts) < 2:
+            return f"part {parts[0]}" if parts else "the course"
+        if len(parts) > 2 and f" {' '.join(parts)} " in f" {' '.join(self.parts)} ":
+            return f"parts {parts[0]} to {parts[-1]}"
+        return f"parts {joined(parts)}"

@@ -1,15 +1,14 @@
-"""The gallery: broken Rafts, each with a mistake that students make, and the lab's test that catches it.
+"""The gallery: broken solutions, each with a mistake that students make, and the lab's test that catches it.
 
-Each is a file in `tests/harness/staff/solutions/broken/`, and a broken key/value service (parts 3A and 3B) one in
-`broken_services/`. A course puts its own into `tests/harness/staff/broken/`. This module reads the last paragraph of
-each docstring:
+Each is a file in `tests/harness/staff/solutions/broken/`, or for a later lab in `broken_services/`. A course puts its
+own into `tests/harness/staff/broken/`. This module reads the last paragraph of each docstring:
 
     '''Half of the votes make a leader.
 
     Why students write this, and what happens then.
 
-    Part: 2A
-    Caught by: TestReElection2A: expected no leader
+    Part: PART
+    Caught by: TEST: expected no leader
     Rate: 90%
     '''
 
@@ -49,7 +48,7 @@ from labgrade.submissions.submission import Submission
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
-from labrun.parts import PART_PATTERN
+from labrun.labs import PARTS
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
@@ -99,12 +98,13 @@ def _read_bug(path: Path) -> Bug:
     except (SyntaxError, ValueError) as e:
         raise GradingError(f"{path}: it is no Python file: {e}") from None
     facts = text.rpartition("\n\n")[2]
-    part = re.search(rf"^Part: ({PART_PATTERN})$", facts, re.MULTILINE)
+    part = re.search(rf"^Part: ({'|'.join(PARTS)})$", facts, re.MULTILINE)
     caught = re.findall(r"^Caught by: (Test\w+): (.+)$", facts, re.MULTILINE)
     rate = re.search(r"^Rate: (\d+)%$", facts, re.MULTILINE)
     unseen = re.search(r"^Caught by: nothing$", facts, re.MULTILINE)
     if not part:
-        raise GradingError(f"{path}: its docstring has no line 'Part: 2A' (or another part) in its last paragraph")
+        first = next(iter(PARTS))
+        raise GradingError(f"{path}: its docstring has no line 'Part: {first}' (or another part) in its last paragraph")
     if bool(caught) == bool(unseen):
         raise GradingError(f"{path}: its docstring needs 'Caught by: TEST: MESSAGE', or 'Caught by: nothing'")
     if bool(caught) != bool(rate):

@@ -6,7 +6,6 @@ import fcntl
 from contextlib import suppress
 from pathlib import Path
 
-from labgrade.base.policy import parts_in_words
 from labgrade.running.progress import counts_in_words
 from labgrade.store import old_releases
 from labgrade.store.graded_class import peek_at_class
@@ -38,7 +37,8 @@ def status(out: Path) -> list[str]:
             rows.append([graded.name, f"{done}/{total}", str(done - passed), remark])
         finished += done == total
     return [
-        f"{out}: {parts_in_words(tests.values())}, {counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
+        f"{out}: {grading.syllabus.in_words(tests.values())}, "
+        f"{counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
         f"{grading.mode}; {'running' if running else 'not running'}",
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *(["", *table(rows)] if len(rows) > 1 else []),

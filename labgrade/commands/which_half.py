@@ -1,4 +1,4 @@
-"""`explain --which-half`: run a submission's failed tests of lab 3 again, with each half replaced by the reference.
+"""`explain --which-half`: run failed tests again with one piece of a submission, and the references for the others.
 
 The submission can read the reference in these runs. So only seeds are shown, and nothing that the runs write is kept.
 """
@@ -18,30 +18,32 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
+from labgrade.submissions.pieces import entry_files, folders_with
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Run
-from labrun.lab_files import REFERENCE_RAFT, REFERENCE_SERVICE_FILES
-from labrun.labs import DEFAULT_LAB, lab_of_name
-from labrun.labs.record import Piece
+from labrun.labs.record import Lab, Piece
 from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces
 
 
 def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
-    """Yield a line for each test of lab 3 that a submission has failed, or only for `test`. Raises GradingError."""
+    """Yield a line for each failed test that needs several pieces, or only for `test`. Raises GradingError."""
     grading, tests = read_grading(out)
     submission = read_submissions(out).get(name)
     if submission is None:
         raise GradingError(f"there is no submission {name} in {out}")
-    labs = {name: lab_of_name(name, map(Path, grading.tests), part) for name, part in tests.items()}
+    labs = {name: grading.lab_of(name, part) for name, part in tests.items()}
     first_failures: dict[str, Key] = {}
     for key, record in sorted(read_results(out, submission, read_settings(out)).records()["trials"].items()):
         has_failed = not record.passed and record.cause != "not_run"
-        if has_failed and test in ("", key.test) and labs.get(key.test, DEFAULT_LAB) is not DEFAULT_LAB:
+        if has_failed and test in ("", key.test) and key.test in labs and len(labs[key.test].pieces) > 1:
             first_failures.setdefault(key.test, key)
     if not first_failures:
-        yield f"--which-half: {name} has failed no trial of {test or 'lab 3'} with a service"
+        last = grading.syllabus.labs[-1]
+        if len(last.pieces) == 1:
+            raise GradingError(f"--which-half does not apply to {last.name}, whose solution has one piece")
+        yield f"--which-half: {name} has failed no trial of {test or last.name} with a {last.subject.name}"
         return
     processes = Processes(replace(grading, mode="sim"), out)
     for key in first_failures.values():
@@ -61,7 +63,7 @@ def _first_failure_of(
     keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
     with scratch_folder() as copy, scratch_folder() as results:
         take(submission, copy)
-        mixed = _replace_other_half(submission, copy, half)
+        mixed = _replace_others(submission, copy, processes.grading.lab_of(first.test, tests[first.test]), half)
         run = Run(results / "run")
         block = Block(Graded(mixed, results), "trials", keys, tests)
         with processes.start(block, copy, run, ["-x"], subprocess.DEVNULL) as p:
@@ -71,19 +73,28 @@ def _first_failure_of(
     return next((processes.grading.seed + key.trial for key in keys if key not in passed), None)
 
 
-def _replace_other_half(submission: Submission, copy: Path, kept: Piece) -> Submission:
-    """Put the reference for the other half into the copy of a submission. Return the submission that runs it."""
+def _replace_others(submission: Submission, copy: Path, lab: Lab, kept: Piece) -> Submission:
+    """Put the references for all other pieces into the copy of a submission. Return the submission that runs them."""
     root = copy / submission.solution.partition("/")[0]
     if not root.is_dir():
-        raise Refused(f"{submission.name} is a single file, so it has no service")
-    if kept == DEFAULT_LAB.subject:
-        for clerk in list(root.rglob("client.py")):
-            if clerk.with_name("server.py").exists():
-                clerk.unlink()  # the grader takes a folder with both files for the service
+        raise Refused(f"{submission.name} is a single file, so it has no {lab.subject.name}")
+    for piece in lab.pieces:
+        if piece == kept:
+            continue
+        if piece == submission.piece:
+            solution = _add_reference(lab, piece, root) / Path(piece.main_file).name
+            submission = replace(submission, solution=solution.relative_to(copy).as_posix())
+        else:
+            for folder in list(folders_with(piece, root)):
+                (folder / entry_files(piece)[-1]).unlink()  # so that the grader no longer finds the piece there
+            _add_reference(lab, piece, root)
+    return submission
+
+
+def _add_reference(lab: Lab, piece: Piece, root: Path) -> Path:
+    """Copy the reference solution of a piece into a new folder below `root`, and return this folder."""
     folder = Path(tempfile.mkdtemp(prefix="reference_", dir=root))
     folder.chmod(0o755)  # the submission may run as another user
-    for file in REFERENCE_SERVICE_FILES if kept == DEFAULT_LAB.subject else [REFERENCE_RAFT]:
+    for file in (lab.home / file.reference for file in piece.files):
         Path(shutil.copyfile(file, folder / file.name)).chmod(0o644)
-    if kept == DEFAULT_LAB.subject:
-        return submission
-    return replace(submission, solution=(folder / REFERENCE_RAFT.name).relative_to(copy).as_posix())
+    return folder

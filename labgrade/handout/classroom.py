@@ -9,11 +9,9 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import Grading, in_order
+from labgrade.base.policy import Grading
 from labgrade.base.selection import files_of_lab
 from labgrade.handout.contents import Handout
-from labrun import TESTS
-from labrun.labs import lab_of_name
 
 WORKFLOW = Path(__file__).parent / "workflow"
 
@@ -25,19 +23,23 @@ def make_classroom(folder: Path, grading: Grading, names: Mapping[str, str]) -> 
     The workflow runs without a sandbox, and the student can change it: use it for feedback, and not for grades.
     """
     own = list(map(Path, grading.tests))
-    of_lab = [part for name, part in names.items() if lab_of_name(name, own, part).part(part)]
-    lines = Handout(max(in_order(of_lab), default="2D"), own, False, grading, names).make(folder)
+    of_lab = [part for name, part in names.items() if grading.lab_of(name, part).part(part)]
+    syllabus = grading.syllabus
+    last = next(reversed(syllabus.in_order(of_lab)), "")
+    handout = Handout(last, own, False, grading, names, syllabus)
+    lines = handout.make(folder)
     try:
         github = folder / ".github"
         (github / "workflows").mkdir(parents=True)
         shutil.copyfile(WORKFLOW / "grade.yml", github / "workflows" / "grade.yml")
         shutil.copyfile(WORKFLOW / "grade.py", github / "grade.py")
         points = {name: grading.worth(name) for name in names}
-        policy = asdict(replace(grading, trials=grading.all_trials, confirm=0, points=points, tests=[]))
+        policy = asdict(replace(grading, trials=grading.all_trials, confirm=0, points=points, tests=[], lab=""))
         policy["limit"] = grading.limit
-        # Without paths, pytest would decide by its own rule whether `parts` includes lab 3.
-        files = [*(file.relative_to(TESTS).as_posix() for file in files_of_lab(grading)), *(file.name for file in own)]
-        policy["files"] = [f"tests/{file}" for file in dict.fromkeys(files) if (folder / "tests" / file).exists()]
+        # Without paths, pytest would decide by its own rule whether `parts` includes a later lab.
+        files = [file.relative_to(syllabus.first.tests).as_posix() for file in files_of_lab(grading)]
+        files = [handout.tests_folder + name for name in (*files, *(file.name for file in own))]
+        policy["files"] = [file for file in dict.fromkeys(files) if (folder / file).exists()]
         (github / "policy.json").write_text(json.dumps(policy, indent=1))
     except OSError as e:
         raise GradingError(f"cannot write the workflow: {e}") from None

@@ -47,7 +47,8 @@ def write_for_platform(file: Path, platform: Platform, grades: Sequence[Grade], 
     """Write the grades of submissions from a platform, or remove the file. Return what to do there. Raises OSError."""
     scores = [Score(g.student, g.id, scaled(g.score, g.max_score, g.max_in_class_list)) for g in grades]
     maximum = (grades[0].max_in_class_list or grades[0].max_score) if grades else 0
-    table = platform.gradebook(scores, maximum, grading.assignment or f"Raft lab {grading.parts}".strip())
+    assignment = grading.assignment or f"{grading.syllabus.title} {grading.parts}".strip()
+    table = platform.gradebook(scores, maximum, assignment)
     if table.rows:
         write_csv(file, table.header, table.rows)
     else:

@@ -37,7 +37,7 @@ from labrun.trials_table import grouped
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
 MAX_WARNING = 200  # characters
 STILL_TOO_BUSY = "the machine was too busy to judge; the same command runs them again"
-CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a Raft has done anything
+CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a solution has done anything
 
 
 @dataclass
@@ -242,7 +242,7 @@ def is_finished(g: Grade) -> bool:
 
 
 def could_not_be_graded(g: Grade) -> bool:
-    """Whether a submission has no Raft that starts. A person should look at it, so uploads have no score for it."""
+    """Whether a submission has no solution that starts. A person should look at it, so uploads have no score for it."""
     causes = {failure.cause for t in g.tests for failure in t.failures if failure.cause != "not_run"}
     cannot_run = causes and causes <= CANNOT_RUN and not any(t.passed for t in g.tests)
     return is_finished(g) and bool(g.reason or cannot_run)

@@ -23,11 +23,11 @@ from labgrade.results.grades import (
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Roster, Student
 from labrpc.harness.wording import counted, listed, shown_seeds
+from labrun.labs.record import Piece
 from labrun.trials_table import table
 
 MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table
-NOTHING_RECEIVED = "We have not received your Raft."
 
 
 def describe_test(t: TestGrade, rule: str) -> list[str]:
@@ -179,7 +179,7 @@ def _address(m: Message) -> str:
 
 
 def ungraded_submissions(grades: Iterable[Grade], matches: Matches) -> list[Message]:
-    """The messages for the submissions that could not be graded, or whose Raft cannot start."""
+    """The messages for the submissions that could not be graded, or whose solution cannot start."""
     found = []
     for g in filter(could_not_be_graded, grades):
         emails = tuple(student.email for student in matches.students.get(g.name, ()) if student.email)
@@ -203,9 +203,12 @@ def _labels(students: Iterable[Student]) -> str:
     return ", ".join(dict.fromkeys(student.label for student in students))
 
 
-def missing_submissions(roster: Roster | None, matches: Matches, excused: Collection[Student] = ()) -> list[Message]:
+def missing_submissions(
+    roster: Roster | None, matches: Matches, piece: Piece, excused: Collection[Student] = ()
+) -> list[Message]:
     """The messages for the students to whom no submission can belong, and who are not excused."""
     students = {student.who: student for student in reversed(roster.students)} if roster else {}
     missing = [x for who, x in students.items() if not matches.submissions[who] and who not in matches.in_doubt]
     missing = sorted(set(missing) - set(excused), key=lambda student: student.row)
-    return [Message("", x.label, (x.email,) if x.email else (), NOTHING_RECEIVED) for x in missing]
+    text = f"We have not received your {piece.name}."
+    return [Message("", x.label, (x.email,) if x.email else (), text) for x in missing]

@@ -67,7 +67,7 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
         agenda = Agenda(
             questions=[*matches.questions, *_questions(results), *by_hand],
             to_contact=ungraded_submissions(grades, matches),
-            missing=missing_submissions(results.roster, matches, results.excused),
+            missing=missing_submissions(results.roster, matches, results.grading.syllabus.piece, results.excused),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
         )

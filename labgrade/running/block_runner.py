@@ -79,7 +79,7 @@ class Runner:
         """Run trials of the block in one process, until it ends or is killed."""
         submission, folder = block.graded.submission, block.graded.folder
         if self.grading.trusted:
-            copy = submission.path.parent  # a trusted Raft runs where it is, and may use the files beside it
+            copy = submission.path.parent  # a trusted solution runs where it is, with the files beside it
         else:
             take(submission, copy)
         run = self._new_run(block.graded)

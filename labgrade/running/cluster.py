@@ -62,7 +62,7 @@ class Job:
     version: str
     grading: Grading
     submission: dict[str, Any]  # the fields of the Submission that a worker needs
-    files: dict[bytes, bytes]  # the submission in copy/ and the course's tests in tests/; a path may be no valid UTF-8
+    files: dict[bytes, bytes]  # the submission in copy/ and the course's files in tests/; a path may be no valid UTF-8
     stage: Stage
     todo: list[Key]
     parts: dict[str, str]  # of the tests
@@ -135,7 +135,7 @@ class Cluster:
     def _job(self, block: Block) -> bytes:
         """Return an encoded Job. Raises Refused if the submission can no longer be copied."""
         s, grading = block.graded.submission, self._runner.grading
-        files = {os.fsencode(f"tests/{Path(test).name}"): Path(test).read_bytes() for test in grading.tests}
+        files = {os.fsencode(f"tests/{name}"): file.read_bytes() for name, file in grading.course_files().items()}
         with scratch_folder() as scratch:
             take(s, scratch)
             for path in filter(Path.is_file, scratch.rglob("*")):
@@ -209,8 +209,8 @@ def _run(job: Job, done: Done) -> Done:
         (path,) = (scratch / "copy").iterdir()
         results = scratch / "results"
         make_folder(results)
-        graded = Graded(Submission(path, **job.submission), results, costly=job.costly)
-        grading = replace(job.grading, tests=[f"{scratch}/tests/{Path(test).name}" for test in job.grading.tests])
+        grading = job.grading.moved_to(scratch / "tests")
+        graded = Graded(Submission(path, piece=grading.syllabus.piece, **job.submission), results, costly=job.costly)
         Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
         runs = [Run(run).packed() for run in sorted(graded.runs.glob("*"))]
         trouble = results / "trouble.log"

@@ -2,8 +2,8 @@
 
 The process that runs trials is a judge: it executes no line of the submission, has the grader's rights, and starts each
 server in the sandbox (labgrade.sandbox.servers). In a hunt, the submission and the harness share a process in the
-sandbox, which is much faster. The gallery's trusted Rafts also share one with the harness, but without a sandbox. A
-process starts in a copy of the submission's folder, or for a trusted Raft in the folder itself.
+sandbox, which is much faster. The gallery's trusted solutions also share one with the harness, but without a sandbox. A
+process starts in a copy of the submission's folder, or for a trusted solution in the folder itself.
 """
 
 from __future__ import annotations
@@ -16,17 +16,18 @@ from typing import Any
 
 from labgrade.base import paths
 from labgrade.base.errors import GradingError
+from labgrade.base.own_lab_files import given_modules, private_files
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect, pytest_arguments
 from labgrade.sandbox.kinds import choose
 from labgrade.sandbox.process import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
-from labgrade.submissions.safe_copy import Refused
+from labgrade.submissions.pieces import add_modules, find_piece
 from labgrade.worker.run_folder import Plan, Run, Stage
 from labrun import HOME, PACKAGES
 from labrun.lab_files import SOLUTIONS
-from labrun.labs import DEFAULT_LAB, lab_of_name
+from labrun.labs.record import Lab
 from labrun.record import Mode
 from labrun.trial_id import Key
 from labrun.version import lab_version
@@ -34,7 +35,6 @@ from labrun.worker.exchange import Task, worker_arguments
 
 __all__ = ["Processes", "collect"]
 
-SANDBOXED_FILES = ("__init__.py", "worker")  # the parts of labgrade that a sandbox shows
 UNLIMITED = 1 << 46  # bytes of address space, which threads reserve for stacks; `Processes.memory` limits their use
 MAX_SERVERS = 7  # in one trial
 
@@ -45,12 +45,14 @@ class Processes:
     def __init__(self, grading: Grading, out: Path) -> None:
         self.grading = grading
         labs = [HOME / name for name in PACKAGES]
-        own = HOME / "labgrade"
-        tests = [*paths.lab_tests(), *map(Path, grading.tests)]
+        syllabus, own_tests = grading.syllabus, list(map(Path, grading.tests))
         libraries = paths.additional_libraries()
-        readable = [*labs, *tests, *libraries, *(own / name for name in SANDBOXED_FILES)]
-        hidden = [*(HOME / file for file in SOLUTIONS), paths.HARNESS_TESTS]
-        hidden += [path for path in sorted(own.iterdir()) if path.name not in (*SANDBOXED_FILES, "__pycache__")]
+        readable = [*labs, *syllabus.test_files, *own_tests, *libraries]
+        hidden = [*(HOME / file for file in SOLUTIONS), *paths.STAFF_FOLDERS]
+        self._given_modules: dict[str, Path] = {}
+        if syllabus.own_lab:
+            hidden += private_files(syllabus.own_lab, own_tests)
+            self._given_modules = given_modules(syllabus.own_lab, own_tests)
         for folder in labs:  # sandboxed processes cannot store bytecode, so each would compile the harness again
             compileall.compile_dir(folder, quiet=2)
         try:
@@ -87,8 +89,9 @@ class Processes:
         folder, _, inside = solution.partition("/")
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
-        labs = (lab_of_name(test, map(Path, g.tests), block.parts.get(test, "")) for test in {k.test for k in todo})
-        lab_3 = any(lab is not DEFAULT_LAB for lab in labs)
+        labs = (g.lab_of(test, block.parts.get(test, "")) for test in {key.test for key in todo})
+        lab = max(labs, key=lambda lab: len(lab.pieces))
+        add_modules(self._given_modules, copy / solution, copy)
         judge = g.isolated(stage)
         virtual = g.virtual(stage)
         seconds = int(g.limit_of(stage) * len(todo)) + 60
@@ -113,8 +116,7 @@ class Processes:
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             f"--extended-rules={g.extended_rules}",
             *options,
-            *([f"--service={solution if g.trusted else _find_service(copy)}"] if lab_3 else []),
-            *([] if lab_3 and g.trusted else [f"--raft={solution}"]),
+            *_choose_solutions(lab, solution, copy, trusted=g.trusted),
             f"--timeout={0 if virtual else g.limit_of(stage)}",
         ]
         return (self._no_sandbox if judge else self._sandbox).start(
@@ -128,9 +130,12 @@ class Processes:
         )
 
 
-def _find_service(copy: Path) -> Path:
-    """The folder with the key/value service of a submission. Raises Refused."""
-    for file in sorted(copy.rglob("server.py")):
-        if file.with_name("client.py").exists():
-            return file.parent.relative_to(copy)
-    raise Refused("there is no folder with a server.py and a client.py: hand in your service with your Raft")
+def _choose_solutions(lab: Lab, solution: str, copy: Path, *, trusted: bool) -> list[str]:
+    """Return the options that name the pieces of a submission. Raises Refused.
+
+    A trusted solution is the lab's subject, and runs on the references for the other pieces.
+    """
+    if trusted:
+        return [f"{lab.subject.option}={solution}"]
+    first, *later = lab.pieces
+    return [*(f"{piece.option}={find_piece(piece, lab, copy)}" for piece in later), f"{first.option}={solution}"]

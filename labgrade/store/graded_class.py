@@ -23,7 +23,6 @@ from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrun.parts import PARTS
 from labrun.scoring import Counted
 from labrun.trial_id import Key, hunt_of
 
@@ -70,7 +69,7 @@ class GradedClass:
         g = self.grading
         if stage == "hunt":  # once in each part where it could cost points
             parts = {part for test, part in self.tests.items() if g.hunt and graded.count_trials(test, g).share > 0}
-            wanted = {hunt_of(part): 1 for part in PARTS if part in parts}
+            wanted = {hunt_of(part.name): 1 for part in g.syllabus.first.parts if part.name in parts}
         else:
             wanted = {test: graded.trials_wanted(test, g) for test in self.tests}
         keys = (Key(test, k) for k in range(max(wanted.values(), default=0)) for test in wanted if k < wanted[test])

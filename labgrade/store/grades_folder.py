@@ -176,7 +176,7 @@ class GradesFolder:
         settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
         replace_file(file, json.dumps(settings, indent=1).encode())
         not_graded_now = read_submissions(self.out)
-        own_tests = describe_own_tests(grading.tests)
+        own_tests = describe_own_tests(grading)
         submissions = [replace(s, own_tests=own_tests) for s in submissions]
         graded = [self._begin_one(s, not_graded_now.pop(s.name, None), settings) for s in submissions]
         read = NameReader(roster, [*submissions, *not_graded_now.values()])

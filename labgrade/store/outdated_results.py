@@ -6,8 +6,8 @@ import ast
 import contextlib
 import hashlib
 from collections.abc import Iterable
-from pathlib import Path
 
+from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
@@ -41,13 +41,16 @@ def why_outdated(graded: Graded, read: NameReader) -> str:
         return changed_packages(graded, s.packages, packages_of(scratch))
 
 
-def describe_own_tests(files: Iterable[str]) -> tuple[str, ...]:
-    """The name and a digest of each file with tests of the course's own. Comments and layout do not count."""
+def describe_own_tests(grading: Grading) -> tuple[str, ...]:
+    """The name and a digest of each Python file of the course's own. Comments and layout do not count."""
+    skeleton = grading.syllabus.piece.files[0].skeleton  # no trial runs it
     found = []
-    for file in map(Path, files):
+    for name, file in grading.course_files().items():
+        if file.suffix != ".py" or name == skeleton:
+            continue
         with contextlib.suppress(OSError, SyntaxError):
             code = ast.unparse(ast.parse(file.read_bytes()))
-            found.append(f"{file.name} {hashlib.sha256(code.encode()).hexdigest()}")
+            found.append(f"{name} {hashlib.sha256(code.encode()).hexdigest()}")
     return tuple(found)
 
 

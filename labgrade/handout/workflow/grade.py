@@ -1,4 +1,4 @@
-"""Score this repository's Raft by `policy.json`, as the course does. A GitHub Actions workflow runs it for each push.
+"""Score this repository's solution by `policy.json`, as the course does. A GitHub workflow runs it for each push.
 
 To try it: python .github/grade.py. The exit status is 0 for full points, and 1 otherwise.
 """

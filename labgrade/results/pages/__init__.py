@@ -21,7 +21,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from labgrade.base.policy import MODES, Grading, parts_in_words
+from labgrade.base.policy import MODES, Grading
 from labgrade.base.scratch import replace_file
 from labgrade.platforms import platform_called
 from labgrade.results.grades import Grade, has_score, on_class_scale
@@ -100,7 +100,8 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
     trials = f"{counted(grading.all_trials, 'trial')} of each test in {MODES[grading.mode]}"
     return render(
         "class.html",
-        title=f"Raft lab, {parts_in_words(t.part for t in grades[0].tests)}",
+        title=f"{grading.syllabus.title}, {grading.syllabus.in_words(t.part for t in grades[0].tests)}",
+        subject=f"Your {grading.syllabus.piece.name}",
         about=[f"{counted(len(grades), 'submission')}; {trials}{lab}"],
         is_named=agenda is not None,
         agenda=agenda,

@@ -76,6 +76,6 @@ def _score(g: Grade) -> str:
     return "\u2013" if g.withheld or could_not_be_graded(g) else f"{g.score:g}"
 
 
-def _mailto(message: Message) -> str:
+def _mailto(message: Message, subject: str) -> str:
     """The address of a link that opens a message in a mail program."""
-    return f"mailto:{quote(','.join(message.emails), safe='@,')}?subject=Your%20Raft&body={quote(message.text)}"
+    return f"mailto:{quote(','.join(message.emails), safe='@,')}?subject={quote(subject)}&body={quote(message.text)}"

@@ -36,7 +36,10 @@ LAB = Lab(
         Part("2D", "log compaction", "test_2d.py", saves_state=True, current_name="3D"),
     ),
     pieces=(RAFT,),
-    pages=("assignment.md",),
+    pages=(
+        *("assignment.md", "students.md", "check.md", "from-go.md"),
+        *("virtual-time.md", "races.md", "rules.md", "hunting.md"),
+    ),
     package="raft",
     harness="raft.config",
     harness_modules=("raft.api", "raft.config", "raft.persister"),

@@ -22,6 +22,7 @@ from labgrade.handout import contents as handout
 from labgrade.handout.contents import Handout
 from labgrade.handout.handout_pages import for_handout
 from labrun.lab_files import SOLUTIONS
+from labrun.labs import DEFAULT_LAB
 from labrun.version import lab_version
 from support.fork_server import run_module
 
@@ -91,7 +92,7 @@ def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
 
 
 def test_handout_pages_omit_staff_commands(tree: Path) -> None:
-    assert {page.name for page in (tree / "docs").iterdir()} == {*handout.PAGES}
+    assert {page.name for page in (tree / "docs").iterdir()} == {*DEFAULT_LAB.pages}
     for page in (tree / "README.md", *(tree / "docs").iterdir()):
         text = page.read_text()
         for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--"):
@@ -128,7 +129,9 @@ $ pytest -m 3A --sim
 def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
     assert "Your course tells you which parts are graded." in (tree / "README.md").read_text()
     names = ["TestReElection2A", "TestBasicAgree2B", "TestPersist12C"]
-    Handout("2B", harness=False, grading=Grading(parts="not 2D"), names=names).make(tmp_path)
+    Handout("2B", harness=False, grading=Grading(parts="not 2D"), names={name: name[-2:] for name in names}).make(
+        tmp_path
+    )
     readme = (tmp_path / "README.md").read_text()
     assert "The tests of parts 2A to 2C are graded: see [How you are graded](#how-you-are-graded)." in readme
     assert "The lab's tests of part 2C are not in this handout." in readme

@@ -13,8 +13,9 @@ import pytest
 from labgrade.__main__ import main
 from labgrade.base import policy
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import Grading, Mode, in_words, parts_in_words, read
+from labgrade.base.policy import Grading, Mode, in_words, read
 from labgrade.base.selection import collect
+from labgrade.base.syllabus import Syllabus
 from labgrade.running import batch
 from labgrade.running.batch import Batch
 from labgrade.store.graded_class import GradedClass
@@ -135,7 +136,7 @@ def test_grading_rules_are_explained_to_students() -> None:
     ],
 )
 def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
-    assert parts_in_words(collect(read(written(tmp_path, f"parts = {parts!r}"))).values()) == selected
+    assert Syllabus().in_words(collect(read(written(tmp_path, f"parts = {parts!r}"))).values()) == selected
 
 
 @pytest.mark.release

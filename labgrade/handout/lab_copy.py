@@ -1,0 +1,68 @@
+"""Copy this project's packages and tests without solutions, for a handout or an autograder."""
+
+from __future__ import annotations
+
+import importlib.metadata
+import shutil
+from collections.abc import Collection, Mapping
+from pathlib import Path
+from string import Template
+
+from labgrade.base.paths import lab_tests
+from labrun import HOME, PACKAGES, TESTS
+from labrun.lab_files import SOLUTIONS
+
+TEMPLATES = Path(__file__).parent / "templates"
+EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
+
+
+def write_autograder(to: Path) -> None:
+    """Write the folder that an autograder installs with pip: the lab and its grader. Raises OSError."""
+    write_packages(to)
+    write_tests(to / "labrun" / "lab")
+    write_pyproject(to)
+    copy_folder(HOME / "labgrade", to / "labgrade")
+
+
+def write_packages(to: Path) -> None:
+    """Write the packages without the reference solutions."""
+    for name in PACKAGES:
+        copy_folder(HOME / name, to / name)
+    for solution in SOLUTIONS:
+        (to / solution).unlink()
+
+
+def write_tests(to: Path, omit: Collection[str] = ()) -> None:
+    """Write the tests of this project's labs, except the files in `omit`."""
+    copy_files({file.relative_to(TESTS).as_posix(): file for file in lab_tests() if file.name not in omit}, to)
+
+
+def write_pyproject(to: Path, omit: tuple[str, ...] = (), packages: str = ".", tests: str = "tests") -> None:
+    """Write pyproject.toml with the lab's dependencies except `omit`, and with the folders of packages and tests."""
+    declared = importlib.metadata.requires("raft-lab") or []
+    needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(omit)]
+    text = fill_in(
+        "pyproject.toml",
+        version=importlib.metadata.version("raft-lab"),
+        dependencies='", "'.join(needed),
+        where=packages,
+        packages='", "'.join(f"{name}*" for name in (*PACKAGES, "labgrade")),
+        tests=tests,
+    )
+    (to / "pyproject.toml").write_text(text, encoding="utf-8")
+
+
+def fill_in(name: str, **values: str) -> str:
+    """Return the text of a template with these values."""
+    return Template((TEMPLATES / f"{name}.in").read_text(encoding="utf-8")).substitute(values)
+
+
+def copy_folder(folder: Path, to: Path) -> None:
+    shutil.copytree(folder, to, ignore=shutil.ignore_patterns(*EXCLUDED))
+
+
+def copy_files(files: Mapping[str, Path], to: Path) -> None:
+    """Copy files to their paths below `to`."""
+    for name, file in files.items():
+        (to / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(file, to / name)

@@ -1,0 +1,109 @@
+"""Write the README of a handout, which names its parts and says how a course grades."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from labgrade.base.policy import Grading, in_words
+from labgrade.base.syllabus import Syllabus
+from labgrade.handout.lab_copy import fill_in
+from labrpc.harness.wording import joined
+from labrun.labs import with_parts
+from labrun.scoring import Policy
+
+README = "README.md"
+GRADED = "## How you are graded"
+HARNESS = """
+## Tests of the lab itself
+
+`pytest tests/harness` tests the code that judges your {piece}. You do not need to run it.
+"""
+OWN_INTRODUCTION = """# {title}
+
+The lab runs several copies of your server on a simulated network, which may lose and delay messages, and tests them.
+"""
+ROW_OF_PAGE = re.compile(r"^\| \[[^]]+\]\(docs/(?P<page>[\w-]+\.md)\) \|.*\n", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Rules:
+    """How a course grades, as its handout says."""
+
+    text: str = ""  # the section of the README
+    tests: Sequence[str] = ()  # that are graded
+    policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
+
+    @classmethod
+    def of(cls, g: Grading, tests: Mapping[str, str]) -> Rules:
+        points = {test: g.worth(test) for test in tests}
+        hunt_cost = g.hunt_cost if g.hunt else 0
+        policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.extended_rules == "count", dict(tests))
+        return cls(in_words(g, tests), list(tests), policy)
+
+    @classmethod
+    def in_readme(cls, folder: Path) -> Rules:
+        """Read the rules from the README of an earlier release's handout, whose manifest lacks them."""
+        readme = folder / README
+        text = readme.read_text(encoding="utf-8", errors="replace") if readme.is_file() else ""
+        found = re.search(rf"^{re.escape(GRADED)}\n\n(.*?)\n*(?=^## |\Z)", text, re.DOTALL | re.MULTILINE)
+        return cls(found[1], re.findall(r"^\| (Test\w+) \|", found[1], re.MULTILINE)) if found else cls()
+
+    @property
+    def parts(self) -> list[str]:
+        """The part of each graded test."""
+        return list(with_parts(self.tests, self.policy.parts if self.policy else {}).values())
+
+    @property
+    def section(self) -> str:
+        return f"\n{GRADED}\n\n{self.text}\n" if self.text else ""
+
+
+def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: Rules, *, harness: bool) -> str:
+    """Return the README for some parts of this project's labs. With `harness`, it mentions the harness's tests."""
+    hand_in = [
+        f" For {lab.name}, hand in the folders {joined(f'`{piece.package}`' for piece in lab.pieces)}."
+        for lab in syllabus.labs_with(parts)[1:]
+    ]
+    more = rules.section + (HARNESS.format(piece=syllabus.piece.name) if harness else "")
+    text = fill_in(README, hand_in_later="".join(hand_in), more=more, **_describe_parts(syllabus, parts, rules))
+    pages = syllabus.pages_of(parts)
+    return ROW_OF_PAGE.sub(lambda row: row[0] if row["page"] in pages else "", text)
+
+
+def readme_of_own_lab(syllabus: Syllabus, parts: Sequence[str], rules: Rules, tools: str) -> str:
+    """Return the README for an instructor's own lab, whose handout has the packages in the folder `tools`.
+
+    If the lab has a README among its pages, this text comes first.
+    """
+    lab, piece = syllabus.first, syllabus.piece
+    if README in lab.pages:
+        introduction = (lab.home / README).read_text(encoding="utf-8", errors="replace").rstrip() + "\n"
+    else:
+        introduction = OWN_INTRODUCTION.format(title=syllabus.title)
+        if lab.pages:
+            introduction += f"For your task, see {joined(f'[{page}]({page})' for page in lab.pages)}.\n"
+    return fill_in(
+        "own_lab.md",
+        introduction=introduction,
+        tools=tools,
+        first=parts[0],
+        solution=piece.main_file,
+        entry_points=joined(f"`{entry}`" for entry in piece.entry_points),
+        more=rules.section,
+        **_describe_parts(syllabus, parts, rules),
+    )
+
+
+def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
+    """The values of a template for the table of parts, and for the sentence that says which are graded."""
+    rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part}` |" for part in parts]
+    graded = "Your course tells you which parts are graded."
+    if syllabus.in_order(rules.parts):
+        graded = f"The tests of {syllabus.in_words(rules.parts)} are graded: see [How you are graded]"
+        graded += "(#how-you-are-graded)."
+        if later := [part for part in rules.parts if part in syllabus.parts and part not in parts]:
+            graded += f" The lab's tests of {syllabus.in_words(later)} are not in this handout."
+    return {"parts": "\n".join(rows), "graded": graded}

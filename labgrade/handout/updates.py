@@ -1,0 +1,74 @@
+"""Update a student's handout to a newer lab.
+
+The manifest stores the lab's version, the rules of grading and a digest of each file. An update uses it to recognise
+files that the student has not changed. It replaces these, or removes them if the new lab lacks them. The student's own
+files stay, and the new version of a changed file is written beside it as `NAME.new`. The files of the solution always
+belong to the student.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Collection
+from pathlib import Path
+from typing import Any
+
+from labgrade.base.scratch import replace_file
+from labgrade.handout.lab_copy import TEMPLATES
+from labrpc.harness.wording import listed
+from labrun.version import lab_version
+
+
+def read_manifest(folder: Path, name: str) -> dict[str, Any]:
+    """Read the manifest of a student's folder. The first release wrote none, so templates/ has one for it."""
+    manifest, labgrade = folder / name, folder / "labgrade"
+    if not manifest.exists() and (labgrade / "plugin.py").exists() and not (labgrade / "__main__.py").exists():
+        manifest = TEMPLATES / "first_release.json"
+    return dict(json.loads(manifest.read_text()))
+
+
+def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) -> list[str]:
+    """Update the folder `old` with the files of `new`. `manifest` is the path of the manifest in both."""
+    stored = read_manifest(old, manifest)
+    before, version = dict(stored["files"]), str(stored["lab"])
+    files = [str(path.relative_to(new)) for path in sorted(new.rglob("*")) if path.is_file()]
+    updated, removed, kept = [], [], []
+    for name in files:
+        now = digest_of(old / name) if (old / name).is_file() else None
+        if name == manifest or now == digest_of(new / name) or (now and name in students_files):
+            continue
+        if now is None or is_unchanged(old, name, before):
+            (old / name).parent.mkdir(parents=True, exist_ok=True)
+            replace_file(old / name, (new / name).read_bytes())
+            updated.append(name)
+        else:
+            replace_file(old / f"{name}.new", (new / name).read_bytes())
+            kept.append(f"{name}.new")
+    for name in sorted(before.keys() - set(files)):
+        if is_unchanged(old, name, before):
+            (old / name).unlink()
+            removed.append(name)
+            if not any((old / name).parent.iterdir()):
+                (old / name).parent.rmdir()
+    # Last, because the old one is needed to repeat an interrupted update
+    replace_file(old / manifest, (new / manifest).read_bytes())
+    changes = {"updated": updated, "removed": removed, "changed by the student, so the new version is in": kept}
+    lines = [f"{what}: {listed(names)}" for what, names in changes.items() if names]
+    if "pyproject.toml" in updated:
+        lines.append("install it again, in its folder: python -m pip install -e .")
+    return [f"{old}: from lab {version} to {lab_version()}", *(lines or ["nothing has changed"])]
+
+
+def is_unchanged(folder: Path, name: str, before: dict[str, str]) -> bool:
+    """Whether a student's folder has the file `name` as it was handed out."""
+    file = folder / name
+    # Earlier releases stored the digest of a file with the line ends of Windows as it was
+    return file.is_file() and before.get(name) in (digest_of(file), hashlib.sha256(file.read_bytes()).hexdigest())
+
+
+def digest_of(file: Path) -> str:
+    """A digest of a file's content. Git may have given a text the line ends of Windows, which is no change."""
+    content = file.read_bytes()
+    is_text = b"\0" not in content
+    return hashlib.sha256(content.replace(b"\r\n", b"\n") if is_text else content).hexdigest()
