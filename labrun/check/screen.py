@@ -34,7 +34,7 @@ class Screen:
 
     runner: Runner
     policy: Policy | None
-    solution_options: Sequence[str]  # --raft and --service, with their values
+    solution_options: Sequence[str]  # the options that name the solution, with their values
     selection: Sequence[str]  # the paths, -m and -k of this run
     next_part: str  # the part to write after the selected ones, or ""
     other_tests: Sequence[str] = ()  # that are selected, but lack the lab's fixture
