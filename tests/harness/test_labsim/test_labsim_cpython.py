@@ -45,6 +45,7 @@ DIFFERENCES = {
     "test_threading.ThreadTests.test_limbo_cleanup": "It replaces a private function by which the library starts threads.",
     "test_threading.ThreadTests.test_tstate_lock": "It looks into how Threads know of their end, as they did up to 3.12.",
     "test_threading.ThreadTests.test_shutdown_locks": "A world does not wait for its threads when it is left.",
+    "test_threading.ThreadingExceptionTests.test_recursion_limit": "It starts a process.",
     "test_threading.CRLockTests.test_locked_repr": _NAMES,
     "test_threading.CRLockTests.test_repr": _NAMES,
     "test_threading.ConditionAsRLockTests.test_locked_repr": _NAMES,
