@@ -15,7 +15,7 @@ class Interruptions:
     """Watches `files` from now on. The runner asks between its steps, so no event can separate it from a job."""
 
     def __init__(self, files: Iterable[Path] = ()) -> None:
-        self.signal = ""  # the first one, as the screen names it
+        self.signal_name = ""  # the first one, as the screen names it
         self.changed_file: Path | None = None
         self._stamps = {file: _stamp(file) for file in files}
 
@@ -28,21 +28,20 @@ class Interruptions:
     @property
     def has_happened(self) -> bool:
         """Whether the check has noticed an event."""
-        return bool(self.signal or self.changed_file)
+        return bool(self.signal_name or self.changed_file)
 
     @contextlib.contextmanager
     def catching_signals(self) -> Iterator[None]:
         """Note the signals that would end this process. One that it ignores, as under nohup, stays ignored."""
         with contextlib.ExitStack() as handlers:
-            for name in SIGNALS:
-                number = getattr(signal, name, None)
-                is_possible = number is not None and threading.current_thread() is threading.main_thread()
-                if is_possible and signal.getsignal(number) not in (signal.SIG_IGN, None):
+            is_main = threading.current_thread() is threading.main_thread()  # only this thread can set handlers
+            for number in signal.Signals:
+                if is_main and number.name in SIGNALS and signal.getsignal(number) not in (signal.SIG_IGN, None):
                     handlers.callback(signal.signal, number, signal.signal(number, self._note))
             yield
 
     def _note(self, number: int, frame: object) -> None:
-        self.signal = self.signal or SIGNALS[signal.Signals(number).name]
+        self.signal_name = self.signal_name or SIGNALS[signal.Signals(number).name]
 
 
 def _stamp(file: Path) -> tuple[int, int, int] | None:

@@ -164,7 +164,7 @@ class Runner:
         self.progress(part, max(self._time_left(), 0))
         time.sleep(POLL)
         ended = [process for process in self._processes if process.has_ended()]
-        if self.interruptions.signal or self.interruptions.has_file_changed():
+        if self.interruptions.signal_name or self.interruptions.has_file_changed():
             raise _Interrupted
         for process in list(self._processes):
             if self._time_left() < -(HUNT_OVERTIME if process.job.check == HUNT else OVERTIME):

@@ -48,7 +48,7 @@ class Screen:
     def title(self) -> str:
         results = self.runner.results
         runs = f" in {results.runs} runs" if results.runs > 1 else ""
-        signal = self.runner.interruptions.signal
+        signal = self.runner.interruptions.signal_name
         return f"lab: trials and scenarios of {results.seconds:.0f} s{runs}{signal and f', until {signal}'}"
 
     @property

@@ -73,7 +73,7 @@ def _read_identity(item: pytest.Function) -> TrialId:
     trial = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
     case = item.name.removeprefix(item.originalname)
     pieces = case[1:-1].split("-")
-    if trial is not None and id_of_trial(trial) in pieces:
+    if isinstance(trial, int) and id_of_trial(trial) in pieces:
         pieces.remove(id_of_trial(trial))
         case = f"[{'-'.join(pieces)}]" if pieces else ""
     markers = [marker.name for marker in item.iter_markers()]
@@ -81,7 +81,7 @@ def _read_identity(item: pytest.Function) -> TrialId:
     root = item.config.rootpath
     return TrialId(
         test=item.originalname + case,
-        trial=trial or 0,
+        trial=trial if isinstance(trial, int) else 0,
         file=(item.path.relative_to(root) if item.path.is_relative_to(root) else item.path).as_posix(),
         classes=tuple(node.name for node in item.listchain() if isinstance(node, pytest.Class)),
         function=item.originalname,

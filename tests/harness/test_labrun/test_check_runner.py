@@ -64,7 +64,7 @@ class Machine:
     def sleep(self, seconds: float) -> None:
         self.now += 0.25
         if self.now > self.ctrl_c_at:
-            self.interruptions.signal = "Ctrl-C"
+            self.interruptions.signal_name = "Ctrl-C"
         self.meanwhile(self)
 
     def start(self, job: Job) -> Any:
