@@ -52,6 +52,9 @@ class EntryPoint:
     name: str
     parameters: str  # for messages
     module: str = ""  # a module beside the piece's main file that may define it
+    noun: str = ""  # for what it makes, in messages about fields (labwatch.state.recording.Part); by default the role
+    method: str = ""  # by which the recorder recognises the object while the function makes it
+    before_recording: Lazy[Any] | None = None  # a labwatch.state.recorder.BeforeMake
 
     def __str__(self) -> str:
         return f"{self.name}({self.parameters})"

@@ -6,7 +6,9 @@ import ast
 from collections.abc import Callable
 from pathlib import Path
 from types import CodeType, ModuleType
+from typing import Any, cast
 
+from labrun.labs.record import EntryPoint
 from labsim import World
 from labsim.race.added_names import add_builtins
 from labwatch import Journal
@@ -14,6 +16,7 @@ from labwatch.source import Source
 from labwatch.state.coverage import add_marks
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
+from labwatch.state.recording import Part
 
 
 class TrialRecorder(Recorder):
@@ -28,6 +31,10 @@ class TrialRecorder(Recorder):
         scheduler = world.scheduler
         scheduler.on_start = self.note_start
         return self.start(world.now, lambda: (scheduler.current.name, scheduler.current.number))
+
+    def follow(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
+        before = entry.before_recording.load() if entry.before_recording else None
+        return self.following(cast(Part, entry.noun or entry.role), make, entry.method, before)
 
     def compile(self, module: ModuleType, path: str, watched: bool) -> CodeType | None:
         """The world's compiler. The race detector's hooks are added first, so that it sees no new accesses."""

@@ -19,7 +19,7 @@ from labrpc.harness.config import Config, Trial
 from labrpc.harness.observer import Observer
 from labrun.lab_files import harness_of
 from labrun.labs import part_in_name
-from labrun.labs.record import Lab
+from labrun.labs.record import EntryPoint, Lab
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
 from labrun.solution.solutions import Solutions
@@ -31,7 +31,7 @@ from labwatch.source import Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
-    from labwatch.state.recording import Part, Recording
+    from labwatch.state.recording import Recording
 
 __tracebackhide__ = True
 
@@ -154,7 +154,7 @@ class TrialRun(ABC):
         if failure is not None and self.journal is None:
             self.record_journal(test, failure)
 
-    def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
+    def _maker(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
         """Return the function that the harness calls for an entry point of the solution."""
         return make
 
@@ -167,5 +167,6 @@ class TrialRun(ABC):
         virtual: bool = False,
     ) -> Any:
         """Load the solutions with `load`, and return a Trial of their lab's harness."""
-        makers = {role: self._maker(role, make) for role, make in self.solutions.makers(load).items()}
+        entries = {entry.role: entry for piece in self.lab.pieces for entry in piece.entry_points}
+        makers = {role: self._maker(entries[role], make) for role, make in self.solutions.makers(load).items()}
         return import_module(self.lab.harness).Trial.of(makers, self.streams, out, observer, virtual=virtual)

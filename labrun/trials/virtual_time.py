@@ -27,6 +27,7 @@ from labrpc.harness.failures import LabFailure
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.threads import ThreadFacts
 from labrun import HOME, LAB
+from labrun.labs.record import EntryPoint
 from labrun.record import cause_of
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts
@@ -59,7 +60,6 @@ from labwatch import Journal
 
 if TYPE_CHECKING:
     from labrun.trials.trial_recorder import TrialRecorder
-    from labwatch.state.recording import Part
 
 __tracebackhide__ = True
 
@@ -145,8 +145,8 @@ class VirtualTrial(WorldTrial):
     def _new_journal(self, world: World) -> Journal:
         return self._recorder.begin(world) if self._recorder else super()._new_journal(world)
 
-    def _maker(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
-        return self._recorder.following(part, make) if self._recorder else make
+    def _maker(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
+        return self._recorder.follow(entry, make) if self._recorder else make
 
     def simulate(self, test: LabTest, *, trace: bool) -> None:
         """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""

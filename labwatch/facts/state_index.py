@@ -94,7 +94,7 @@ class StateIndex:
         steps: list[Step] = []
         last: dict[Owner, Step] = {}
         for change in self.recording.changes:
-            if change.owner.part != "raft" or change.is_initial:
+            if change.owner.part != "server" or change.is_initial:
                 continue
             step, calls = last.get(change.owner), self.calls_at(change.origin)
             if step is None or (step.handling, step.answered) != calls or not _is_right_after(step.changes[-1], change):
@@ -156,7 +156,7 @@ class StateIndex:
         return changes[: bisect_right(changes, position - 1, key=self.position.__getitem__)]
 
     def raft_of(self, event: j.OfServer) -> Owner:
-        return Owner("raft", event.server, event.incarnation)
+        return Owner("server", event.server, event.incarnation)
 
     # --- facts ---
 

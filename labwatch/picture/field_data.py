@@ -32,7 +32,7 @@ NONE = -1
 
 def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] | None:
     """Return the data for the last `most` changes of Rafts and services, or None if there are no changes."""
-    changes = [change for change in recording.changes if change.owner.part != "clerk"]
+    changes = [change for change in recording.changes if not change.owner.is_client]
     if not changes:
         return None
     log = trial.narration.find_log(changes)

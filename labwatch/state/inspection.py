@@ -68,7 +68,9 @@ class Inspector:
         return found | cls.dict_of(value)
 
     def has_method(self, value: object, name: str) -> bool:
-        return name in self._class_of(value).names
+        """Whether the solution's classes define a method for a value; without a `name`, any capitalized one."""
+        methods = self._class_of(value).methods
+        return name in methods if name else any(method[:1].isupper() for method in methods)
 
     def is_of_class(self, value: object, name: str) -> bool:
         """Whether one of an object's `attributes` is inherited."""
@@ -142,7 +144,7 @@ class _Class:
         own = [names for names, module in zip(namespaces, modules, strict=True) if is_own(module)]
 
         self.name: str = type.__dict__["__name__"].__get__(cls)
-        self.names = {name for names in own for name in names}
+        self.methods = {name for names in own for name, value in names.items() if callable(value)}
         self.is_enum = any(base is Enum for base in bases)
         self.container: Any = next((known for base in bases for known in _CONTAINERS if base is known), None)
         self.shared = {

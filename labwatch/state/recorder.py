@@ -3,7 +3,7 @@
     recorder = Recorder(source, since, until)
     journal = recorder.start(clock, current_thread)
     add_hooks(tree); recorder.prepare(module, path)     # for each module of the solution; returns its hooks
-    Trial(recorder.following("raft", Make), seed, out, journal) ...
+    make = recorder.following("server", make)           # for each entry point, which the trial then calls
     recording = recorder.finish(error)
 
 The recorder runs in the solution's threads, of which only one runs at a time. It takes no lock of the world.
@@ -13,9 +13,10 @@ from __future__ import annotations
 
 import functools
 import inspect
+import itertools
 import math
 import sys
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from types import FrameType, ModuleType
 from typing import Any, TypeVar, cast
@@ -25,9 +26,9 @@ from labwatch.source import Line, Source
 from labwatch.source.code import Code
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import LOOKUP, PREFIX
-from labwatch.state.recording import Alias, Change, Decision, Origin, Owner, Part, Put, Raise, Recording
+from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
-from labwatch.state.values import Object, Value
+from labwatch.state.values import Value
 
 __tracebackhide__ = True
 
@@ -37,7 +38,9 @@ VARIABLE_DEPTH = 3  # of the copies of local variables
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
 _EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
 _WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function like `def wrapper(*args)`
-_METHODS: dict[Part, str] = {"raft": "GetState", "service": "Kill", "clerk": "Append"}
+
+BeforeMake = Callable[["Recorder", Owner, tuple[Any, ...]], None]
+"""Receives the arguments of an entry point before it runs, and may record what passes through them."""
 
 F = TypeVar("F", bound=Callable[..., None])
 
@@ -71,11 +74,12 @@ class Recorder:
         self._inspector = Inspector(self._modules.__contains__)
         self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
         self._nodes = self._objects.nodes
-        self._starts: Counter[tuple[Part, int]] = Counter()
+        self._starts: dict[int, j.Start] = {}  # by thread: the server that it has started last
+        self._clients = itertools.count()
         self._running: dict[Owner, object] = {}  # the objects of those that have not crashed
         self._is_on = since <= 0
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
-        self._making: list[tuple[Owner, int]] = []  # with their threads; in lab 3, a service and then its Raft
+        self._making: dict[int, list[tuple[Owner, str]]] = {}  # by thread, with `method`; a service makes its server
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
@@ -95,24 +99,41 @@ class Recorder:
         hooks |= {"Exception": Exception, "ran": self.recording.ran.setdefault(path, set()).add}
         return {PREFIX + name: hook for name, hook in hooks.items()}
 
-    def following(self, part: Part, make: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap Make, StartKVServer or MakeClerk, so that the fields of its results are recorded."""
+    def following(
+        self, part: Part, make: Callable[..., Any], method: str = "", before: BeforeMake | None = None
+    ) -> Callable[..., Any]:
+        """Wrap an entry point, so that the fields of its results are recorded.
+
+        While `make` runs, its result is recognised by a `method`; by default, by any method with a capitalized name.
+        """
 
         def make_and_follow(*arguments: Any) -> Any:
-            server = sum(kind == "clerk" for kind, _ in self._starts) if part == "clerk" else arguments[1]
-            self._starts[part, server] += 1
-            owner = Owner(part, server, self._starts[part, server])
-            if part == "raft":
-                self._follow_channel(owner, arguments[3])
-            self._making.append(making := (owner, self._thread()[1]))
+            owner, thread = self._new_owner(part), self._thread()[1]
+            if before is not None:
+                before(self, owner, arguments)
+            self._making.setdefault(thread, []).append((owner, method))
             try:
                 made = make(*arguments)
                 self._follow(owner, made)
                 return made
             finally:
-                self._making.remove(making)
+                self._making[thread].pop()
+                if not self._making[thread]:
+                    del self._making[thread]
 
         return make_and_follow
+
+    def _new_owner(self, part: Part) -> Owner:
+        """A server has the number that the journal has just announced, because each group counts `me` from 0."""
+        if part in CLIENTS:
+            return Owner(part, next(self._clients), 1)
+        start = self._starts.get(self._thread()[1]) or max(self._starts.values(), key=lambda start: start.number)
+        return Owner(part, start.server, start.incarnation)
+
+    @_guarded
+    def note_message(self, owner: Owner, message: object) -> None:
+        if self._is_on and message is not None:
+            self.recording.messages.append(Message(owner, self._origin(), self._inspector.copy(message, 1)))
 
     @_guarded
     def note_start(self, ident: int) -> None:
@@ -134,9 +155,11 @@ class Recorder:
     @_guarded
     def _follow_if_made(self, target: object, name: str) -> None:
         """Follow a server from the first assignment in its constructor. It is recognised by one of its methods."""
-        owner, thread = self._making[-1]
-        is_open = thread == self._thread()[1] and owner not in self._running
-        if is_open and self._inspector.has_method(target, _METHODS[owner.part]):
+        making = self._making.get(self._thread()[1])
+        if not making:
+            return
+        owner, method = making[-1]
+        if owner not in self._running and self._inspector.has_method(target, method):
             self._running[owner] = target
             self._objects.add_root(target, owner)
             self._wrote(target, name)
@@ -144,7 +167,9 @@ class Recorder:
     @_guarded
     def _follow(self, owner: Owner, made: object) -> None:
         """Follow an object that has been made. Record the fields that no hook has reported, without their lines."""
-        if self._running.get(owner, made) is not made:  # Make has returned another object than the one that it built
+        if self._running.get(owner, made) is not made:  # the entry point has returned another object
+            if guessed := self._nodes.get(id(self._running[owner])):
+                self._objects.clear(guessed)
             self._unfollow(owner)
         self._running[owner] = made
         if self._is_on:
@@ -164,6 +189,8 @@ class Recorder:
 
     @_guarded
     def _on_event(self, event: j.Event) -> None:
+        if isinstance(event, j.Start):
+            self._starts[self._thread()[1]] = event
         if event.time >= self._next_switch and not self._is_on:
             self._is_on, self._next_switch = True, self.recording.until or math.inf
             for owner, made in list(self._running.items()):
@@ -174,7 +201,7 @@ class Recorder:
         if event.time > self._next_switch or isinstance(event, j.End):
             self._stop()
         elif isinstance(event, j.Crash):
-            for owner in [o for o in self._running if o.server == event.server and o.part != "clerk"]:
+            for owner in [o for o in self._running if o.server == event.server and not o.is_client]:
                 self._unfollow(owner)
         elif self._is_on and isinstance(event, _EVENTS_WITH_ORIGIN):
             self.recording.origins[self._journal.count] = self._origin()
@@ -268,39 +295,11 @@ class Recorder:
         is_server = node is not None and node.owner is not None
         return self._inspector.leaf(value) if is_server else self._inspector.copy(value, VARIABLE_DEPTH)
 
-    def _follow_channel(self, owner: Owner, channel: Any) -> None:
-        """Record the messages on a Raft's applyCh. In lab 3, it passes them on to the channel `of_service`."""
-        of_service = getattr(channel, "of_service", channel)
-        put, get = channel.put, of_service.get
-
-        def record_and_put(*arguments: Any, **named: Any) -> Any:
-            self._on_message(self.recording.puts, owner, arguments[0] if arguments else named.get("msg"))
-            return put(*arguments, **named)
-
-        def get_and_record(*arguments: Any, **named: Any) -> Any:
-            message = get(*arguments, **named)
-            self._on_message(self.recording.receipts, owner._replace(part="service"), message)
-            return message
-
-        channel.put = record_and_put
-        if of_service is not channel:
-            of_service.get = get_and_record
-
     # --- making the entries of the recording ---
-
-    @_guarded
-    def _on_message(self, messages: list[Put], owner: Owner, message: object) -> None:
-        if not self._is_on or message is None:
-            return
-        copy = self._inspector.copy(message, 1)
-        fields = copy.fields if isinstance(copy, Object) else {}
-        is_snapshot = bool(fields.get("SnapshotValid"))
-        index = fields.get("SnapshotIndex" if is_snapshot else "CommandIndex")
-        messages.append(Put(owner, self._origin(), index, is_snapshot))
 
     def _on_change(self, place: Place, old: Value, new: Value, start: int | None, length: int) -> None:
         (owner, path), origin = place, self._origin()
-        is_initial = self._is_copying or (owner, origin.ident) in self._making
+        is_initial = self._is_copying or any(owner == each for each, _ in self._making.get(origin.ident, ()))
         self.recording.changes.append(Change(owner, origin, path, old, new, start, length, is_initial))
 
     def _on_alias(self, first: Place, second: Place) -> None:

@@ -1,4 +1,4 @@
-"""The recording of one trial: changes of fields, decisions, messages on applyCh, and origins of events."""
+"""The recording of one trial: changes of fields, decisions, messages, and origins of events."""
 
 from __future__ import annotations
 
@@ -11,20 +11,27 @@ from typing import Any, Literal, NamedTuple
 from labwatch.source.lines import Line
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
 
-Part = Literal["raft", "service", "clerk"]
+Part = Literal["server", "service", "client", "clerk"]
+"""The word for an owner in messages. A service runs on a server, and crashes with it."""
+
+CLIENTS = ("client", "clerk")
 
 MAX_DECISIONS = 300_000
 
 
 class Owner(NamedTuple):
-    """An object whose fields are recorded: the result of Make, StartKVServer or MakeClerk."""
+    """An object whose fields are recorded: the result of one of the solution's entry points."""
 
     part: Part
-    server: int  # clerks count from 0, in the order in which they were made
+    server: int  # as in the journal; clients count from 0, in the order in which they were made
     incarnation: int  # as in the journal
 
+    @property
+    def is_client(self) -> bool:
+        return self.part in CLIENTS
+
     def __str__(self) -> str:
-        return f"{'server' if self.part == 'raft' else self.part} {self.server}"
+        return f"{self.part} {self.server}"
 
 
 class Origin(NamedTuple):
@@ -57,7 +64,9 @@ class Change:
     new: Any
     start: int | None = None
     length: int = 0  # of the list afterwards, if `start` is not None
-    is_initial: bool = False  # whether it was made before Make returned, or stands for the time before `since`
+    is_initial: bool = (
+        False  # whether it was made before the entry point returned, or stands for the time before `since`
+    )
 
     @property
     def time(self) -> float:
@@ -93,14 +102,12 @@ def _positions(start: int, count: int) -> str:
     return f"[{start}]" if count == 1 else f"[{start}:{start + count}]"
 
 
-@dataclass(frozen=True, slots=True)
-class Put:
-    """A message on applyCh: a Raft's call of `put`, or in lab 3 also the return of its service's `get`."""
+class Message(NamedTuple):
+    """A message that an owner has passed on or received without the network, as through a queue."""
 
     owner: Owner
     origin: Origin
-    index: Value  # CommandIndex, or SnapshotIndex
-    is_snapshot: bool
+    value: Value  # a copy of its own fields
 
 
 class Decision(NamedTuple):
@@ -142,8 +149,7 @@ class Recording:
     since: float = 0.0  # s. The first changes have the values of this moment
     until: float | None = None  # s; None for the end of the test
     changes: list[Change] = field(default_factory=list)
-    puts: list[Put] = field(default_factory=list)
-    receipts: list[Put] = field(default_factory=list)  # by the services of lab 3
+    messages: list[Message] = field(default_factory=list)
     decisions: deque[Decision] = field(default_factory=lambda: deque(maxlen=MAX_DECISIONS))  # the last ones
     # By owner, file and line: the last assignment to a field that left its value as it was.
     idle_writes: dict[tuple[Owner, str, int], tuple[float, Line]] = field(default_factory=dict)

@@ -53,6 +53,11 @@ class TrackedObjects:
         node = self.nodes[id(target)] = Node(target, "object", {}, owner=owner)
         return node
 
+    def clear(self, root: Node) -> None:
+        """Report that an owner does not have the fields of an object that was taken for it."""
+        for name in list(root.parts):
+            self._set(root, name, ABSENT)
+
     def remove_root(self, node: Node) -> None:
         if self.nodes.get(id(node.target)) is node:
             self._forget(node)

@@ -268,7 +268,7 @@ class _RowBuilder:
     def _add_change(self, change: Change) -> None:
         owner, line = change.owner, change.origin.line
         text = _in_row(str(change) + (f" ({line})" if line else ""))
-        if owner.part == "clerk":
+        if owner.is_client:
             self._add(change, None, f"{owner}: {text}")
         else:
             self._add(change, owner.server, f"service: {text}" if owner.part == "service" else text)

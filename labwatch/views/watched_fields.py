@@ -4,7 +4,7 @@
     watch.lines()      # "   2.401 s  server 2  votedFor: 0 -> -1  in sendEntries (myraft.py:194)", ...
     watch.problems()   # names that match no field, with advice
 
-A name is a field of a Raft, a service or a clerk, or a dotted path into its objects. Indices and keys are left out:
+A name is a field of a server, a service or a client, or a dotted path into its objects. Indices and keys are left out:
 `peers.match` matches `peers[1].match` and `peers[2].match`. A key that is a string may be named like an attribute.
 """
 
@@ -66,7 +66,7 @@ class Watch:
             found.append(f"this trial has no field {name}" + f"; did you mean {' or '.join(similar)}?" * bool(similar))
         for part, names in known.items():
             fields = sorted(name for name in names if "." not in name)
-            found.append(f"the fields of the {'Raft' if part == 'raft' else part} are {', '.join(fields)}")
+            found.append(f"the fields of the {part} are {', '.join(fields)}")
         return found
 
 

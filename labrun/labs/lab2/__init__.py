@@ -8,7 +8,16 @@ RAFT = Piece(
     option="--raft",
     help="the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module "
     "(default: the ini setting raft, or raft/raft.py)",
-    entry_points=(EntryPoint("raft", "Make", "peers, me, persister, applyCh"),),
+    entry_points=(
+        EntryPoint(
+            "raft",
+            "Make",
+            "peers, me, persister, applyCh",
+            noun="server",
+            method="GetState",
+            before_recording=Lazy("labrun.labs.lab2.apply_messages:follow_channel"),
+        ),
+    ),
     files=(File("raft/raft.py", "raft/skeleton.py"),),
     usual_files=("raft.py", "raft/raft.py", "myraft.py"),
     setting="raft",

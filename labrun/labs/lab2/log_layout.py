@@ -25,7 +25,7 @@ class Accepted(NamedTuple):
 
 def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:
     """Return None if no field holds entries. `first_event` is the number of the oldest event in the journal."""
-    changes = [change for change in changes if change.owner.part == "raft"]
+    changes = [change for change in changes if change.owner.part == "server"]
     starts: dict[tuple[int, int], list[Accepted]] = defaultdict(list)  # by server and term
     for start in accepted:
         starts[start.server, start.term].append(start)

@@ -10,8 +10,8 @@ SERVICE = Piece(
     help="for lab 3: your key/value service, a folder with server.py and client.py (default: the reference service). "
     "It runs on the Raft that --raft names, or on the folder's own raft.py",
     entry_points=(
-        EntryPoint("service", "StartKVServer", "servers, me, persister, maxraftstate"),
-        EntryPoint("clerk", "MakeClerk", "servers", module="client"),
+        EntryPoint("service", "StartKVServer", "servers, me, persister, maxraftstate", method="Kill"),
+        EntryPoint("clerk", "MakeClerk", "servers", module="client", method="Append"),
     ),
     files=tuple(File(f"kvraft/{name}.py", f"kvraft/skeleton/{name}.py") for name in ("server", "client", "common")),
     usual_files=("server.py", "kvraft/server.py"),

@@ -11,6 +11,7 @@ from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import short_repr
+from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab2.facts.progress import LAST_PHASE
 from labrun.labs.lab2.model.trial_index import ServiceEvidence
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
@@ -152,7 +153,7 @@ def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) ->
 
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
     """
-    receipts = [r for r in state.recording.receipts if r.owner.server == server and r.origin.time <= state.end]
+    receipts = [r for r in receipts_in(state.recording) if r.owner.server == server and r.origin.time <= state.end]
     found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
     if not found:
         return

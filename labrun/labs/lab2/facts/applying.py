@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labrun.labs.lab2.apply_messages import Put, puts_in
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labwatch import journal as j
 from labwatch.facts.state_index import StateIndex, describe_request, is_constant, is_opaque
 from labwatch.findings.fact import Fact
-from labwatch.state.recording import Change, Owner, Put
+from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Object, Value, value_text
 
 
@@ -56,7 +57,7 @@ def _message_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> tupl
 def _puts(state: StateIndex) -> Iterator[tuple[Put | None, Put, int]]:
     """Yield each put before the failure, between its instance's previous put and its index."""
     last: dict[Owner, Put] = {}
-    for put in state.recording.puts:
+    for put in puts_in(state.recording):
         if put.origin.time <= state.end and type(put.index) is int:
             yield last.get(put.owner), put, put.index
             last[put.owner] = put
@@ -128,7 +129,7 @@ def _passes(change: Change, index: int) -> bool:
 def put_of(state: StateIndex, event: j.Applied | j.AppliedSnapshot) -> Iterator[Fact]:
     """The put of the message that an event reports."""
     wanted = _message_of(state, event)
-    puts = [put for put in state.recording.puts if (put.owner, put.index, put.is_snapshot) == wanted]
+    puts = [put for put in puts_in(state.recording) if (put.owner, put.index, put.is_snapshot) == wanted]
     for put in [put for put in puts if put.origin.event <= event.number][-1:]:
         yield _describe(state, put)
 

@@ -88,7 +88,7 @@ def lost_in_restart(state: StateIndex, variables: Variables) -> Iterator[Fact]:
     """The first restart after which a persistent variable differed: its last change, the last save, and its value."""
     for owner, changes in list(state.changes.items()):
         old = owner._replace(incarnation=owner.incarnation - 1)
-        crash = state.trial.servers[owner.server].crashes.get(old.incarnation) if owner.part == "raft" else None
+        crash = state.trial.servers[owner.server].crashes.get(old.incarnation) if owner.part == "server" else None
         if crash is None or not state.changes.get(old) or changes[0].time > state.end:
             continue
         for variable in (variables["term"], variables["log"], variables["vote"], variables["base"]):

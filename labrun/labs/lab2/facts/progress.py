@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice
 
+from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.facts.lost_state import Variables, last_save
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.variables import Name
@@ -30,7 +31,7 @@ class Progress:
         faults = (time for known in servers.values() for time, _ in known.connected)
         self._since = max([0.0, state.end - LAST_PHASE, *(t for t in faults if t < state.end - SETTLING_TIME)])
         self._connected = {
-            server: Owner("raft", server, len(known.starts))
+            server: Owner("server", server, len(known.starts))
             for server, known in sorted(servers.items())
             if known.was_connected(self._since, state.end - SETTLING_TIME)
         }
@@ -162,7 +163,7 @@ class Progress:
             yield from self._stuck(owner, "commit", "log")
             return
         yield from self._last(owner, "commit", "applied")
-        for put in [put for put in state.recording.puts if put.owner == owner][-1:]:
+        for put in [put for put in puts_in(state.recording) if put.owner == owner][-1:]:
             text = f"put its last message on applyCh, with index {value_text(put.index)}"
             yield state.action(put.origin, owner, text)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
@@ -207,7 +208,7 @@ def log_not_trimmed(state: StateIndex, variables: Variables) -> Iterator[Fact]:
     """For the server with the largest saved state: what its last call of Snapshot did, or what keeps it from one."""
     servers = {server: known for server, known in state.trial.servers.items() if known.saves}
     server = max(servers, key=lambda server: servers[server].saves[-1].state)
-    owner = Owner("raft", server, len(servers[server].starts))
+    owner = Owner("server", server, len(servers[server].starts))
     made = [e for e in servers[server].made_snapshots if e.time <= state.end]
     since = made[-1].time if made else 0.0
     service = owner._replace(part="service")

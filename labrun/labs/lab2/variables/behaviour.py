@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterator
 
+from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.variables import Behaviour, Name
 from labwatch.facts.state_index import StateIndex, Step, is_opaque, variable_of
 from labwatch.source.code import Variable
@@ -17,7 +18,7 @@ from labwatch.state.values import PRESENT, Key, Object, Opaque
 
 def observe(state: StateIndex) -> Behaviour:
     scores: dict[Name, Counter[Variable]] = defaultdict(Counter)
-    putting = {(put.origin.ident, put.index) for put in state.recording.puts}
+    putting = {(put.origin.ident, put.index) for put in puts_in(state.recording)}
     for step in state.steps:
         for change in step.changes:
             for name, fits in _evidence(step, change, state.trial.elections):
@@ -25,7 +26,7 @@ def observe(state: StateIndex) -> Behaviour:
             if type(change.new) is int and len(change.path) == len(variable_of(change)):
                 scores["applied"][variable_of(change)] += 1 if (change.origin.ident, change.new) in putting else -1
 
-    recorded = (variable_of(change) for change in state.recording.changes if change.owner.part == "raft")
+    recorded = (variable_of(change) for change in state.recording.changes if change.owner.part == "server")
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 

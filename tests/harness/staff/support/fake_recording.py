@@ -18,7 +18,7 @@ def change(
     line: int = 1,
     server: int = 0,
     incarnation: int = 1,
-    part: Part = "raft",
+    part: Part = "server",
     event: int = 1,
     **edit: int,
 ) -> Change:

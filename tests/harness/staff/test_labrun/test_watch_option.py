@@ -83,7 +83,7 @@ def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
         [
             "* s  service ?  data*'colour'*: absent -> 'red'  in * (server.py:*)",
             "this trial has no field voted_for; did you mean votedFor?",
-            "the fields of the Raft are *, currentTerm, *",
+            "the fields of the server are *, currentTerm, *",
         ]
     )
 
@@ -129,7 +129,7 @@ def test_path_selects_changes_inside_objects_and_of_the_objects_around() -> None
     assert Watch(Recording(changes=changes), ["Match", "zzz"]).problems() == [
         "this trial has no field Match; did you mean peers.match?",
         "this trial has no field zzz",
-        "the fields of the Raft are log, peers, state",
+        "the fields of the server are log, peers, state",
     ]
 
 

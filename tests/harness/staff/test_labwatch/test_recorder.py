@@ -23,11 +23,10 @@ from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
 from labwatch.state.values import PRESENT, Opaque, path_text
-from raft.api import ApplyCh
 from staff.support.paths import SOLUTIONS
 from support.solutions import solutions
 
-SERVER = Owner("raft", 0, 1)
+SERVER = Owner("server", 0, 1)
 
 PROGRAM = """\
 import collections, enum, heapq, threading, typing
@@ -67,7 +66,8 @@ class Program:
         self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
         self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
         exec(self.recorder.compile(self.module, str(file), False), vars(self.module))
-        self.server = self.recorder.following("raft", self.module.Server)([], 0, None, ApplyCh())
+        self.journal.started(0, 1, [])
+        self.server = self.recorder.following("server", self.module.Server)([], 0, None)
         self.recording = self.recorder.recording
         self.first_line = file.read_text().splitlines().index("    def act(self):") + 2
 
@@ -241,13 +241,20 @@ def test_recorder_calls_no_code_of_the_solution(tmp_path: Path) -> None:
     assert program.module.calls == []
 
 
+def test_server_has_its_number_in_the_journal_and_only_its_own_fields(tmp_path):
+    top = "class Helper:\n    def __init__(self): self.size = 1\n    def Add(self): ...\ndef make(me): return Helper() and Server()"
+    program = Program(tmp_path, "pass", top)
+    program.journal.started(4, 2, [])  # the second start of the second server in a second group
+    program.recorder.following("server", program.module.make)(1)
+    assert program.recording.fields_at(Owner("server", 4, 2), 0.0) == program.recording.fields_at(SERVER, 0.0)
+
+
 def test_recorder_keeps_no_object_alive(tmp_path: Path) -> None:
     """A finalizer may take a lock, so a later one would change the run."""
     program = Program(tmp_path, "self.parts.pop()")
     part, server = weakref.ref(program.server.parts[0]), weakref.ref(program.server)
     program.act()
     assert part() is None
-    program.journal.started(0, 1, [])
     program.journal.crashed(0)
     del program.server
     gc.collect()

@@ -1,0 +1,60 @@
+"""The messages on applyCh in a recording, each with the thread and the line that passed it on."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from labwatch.state.recorder import Recorder
+from labwatch.state.recording import Origin, Owner, Recording
+from labwatch.state.values import Object, Value
+
+
+@dataclass(frozen=True, slots=True)
+class Put:
+    """A message on applyCh: a Raft's call of `put`, or the return of its service's `get`."""
+
+    owner: Owner
+    origin: Origin
+    index: Value  # CommandIndex, or SnapshotIndex
+    is_snapshot: bool
+
+
+def follow_channel(recorder: Recorder, owner: Owner, arguments: tuple[Any, ...]) -> None:
+    """Record the messages on the applyCh of a call of Make. Under a service, it passes them on to `of_service`."""
+    channel = arguments[3]
+    of_service = getattr(channel, "of_service", channel)
+    put, get = channel.put, of_service.get
+
+    def record_and_put(*arguments: Any, **named: Any) -> Any:
+        recorder.note_message(owner, arguments[0] if arguments else named.get("msg"))
+        return put(*arguments, **named)
+
+    def get_and_record(*arguments: Any, **named: Any) -> Any:
+        message = get(*arguments, **named)
+        recorder.note_message(owner._replace(part="service"), message)
+        return message
+
+    channel.put = record_and_put
+    if of_service is not channel:
+        of_service.get = get_and_record
+
+
+def puts_in(recording: Recording) -> list[Put]:
+    return _messages(recording, "server")
+
+
+def receipts_in(recording: Recording) -> list[Put]:
+    return _messages(recording, "service")
+
+
+def _messages(recording: Recording, part: str) -> list[Put]:
+    found = []
+    for owner, origin, message in recording.messages:
+        if owner.part == part:
+            fields = message.fields if isinstance(message, Object) else {}
+            is_snapshot = bool(fields.get("SnapshotValid"))
+            found.append(
+                Put(owner, origin, fields.get("SnapshotIndex" if is_snapshot else "CommandIndex"), is_snapshot)
+            )
+    return found
