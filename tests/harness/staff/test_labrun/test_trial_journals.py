@@ -267,6 +267,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
         "repeat": records[1].repeat,
         "races": [],
         "interrupted": False,
+        "protocol": "raft",
     }
     assert "claims to be leader" in header["message"]
     assert header["facts"].startswith(header["message"])
