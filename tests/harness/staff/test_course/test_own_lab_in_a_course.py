@@ -66,6 +66,7 @@ FILES = {
 }
 POLICY = '[tool.labgrade]\nlab = "counters"\nmode = "sim"\ntrials = 1\nseed = 1\npoints = {test_more = 5}\n'
 OF_RAFT = re.compile(r"raft|paper|leader|\b[23][A-D]\b", re.IGNORECASE)
+NOT_SHOWN = re.compile(r'<(script|style)\b.*?</\1>|srcdoc="[^"]*"', re.DOTALL)  # srcdoc: a copy of a picture's page
 
 
 def write(folder, files):
@@ -161,8 +162,7 @@ def test_class_is_graded_without_a_word_about_raft(course, capsys):
     output = capsys.readouterr().out
     assert re.search(r"^ann +15/15.*\nben +0/15.*assert \[server\.total.*\ncy .*counter\.py", output, re.MULTILINE)
     assert re.search(r"repeat with: pytest .*--solution counter\.py", output)
-    # The style sheet of pictures has a colour and a class of this name
-    pages = [re.sub(r"(--|\.)paper", "", page.read_text()) for page in course.glob("out/**/*.html")]
+    pages = [NOT_SHOWN.sub("", page.read_text()) for page in course.glob("out/**/*.html")]
     text = "\n".join([output, *pages, (course / "out/grades.csv").read_text()])
     assert "Counters, parts one and more" in text
     assert not OF_RAFT.findall(re.sub(r"sha256-\S+|\S*/\S*", "", text))
