@@ -9,7 +9,6 @@ SERVICE_PARTS = {"3A": "a key/value service", "3B": "a key/value service with sn
 ALL_PARTS = PARTS | SERVICE_PARTS
 
 PART_PATTERN = "|".join(ALL_PARTS)  # a regular expression
-WITHOUT_CRASHES = ("2A", "2B")  # in all other parts, servers must save their state before they answer
 
 
 def part_of(test: str) -> str:
@@ -20,11 +19,6 @@ def part_of(test: str) -> str:
 def is_service_test(test: str) -> bool:
     """Whether a test's name belongs to lab 3."""
     return part_of(test) in SERVICE_PARTS
-
-
-def must_save_state(test: str) -> bool:
-    """Whether the servers must save their state in the part to which a test belongs."""
-    return part_of(test) not in ("", *WITHOUT_CRASHES)
 
 
 def file_of_part(part: str) -> str:

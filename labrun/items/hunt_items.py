@@ -36,10 +36,10 @@ from labrun.labs import PARTS, lab_of_part
 from labrun.record import Record, cause_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
-from labrun.trials.evidence import Explanation
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
 from labsim import Unsupported
+from labwatch.findings.explanation import Explanation
 
 __tracebackhide__ = True
 

@@ -38,7 +38,7 @@ from labrun.report import MOST_JOURNALS
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import TrialId
 from labrun.trials.busy_machine import TooBusy
-from labrun.trials.evidence import Explanation, explain, has_facts
+from labrun.trials.evidence import explain, has_facts
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
@@ -47,6 +47,7 @@ from labrun.trials.world_trial import no_output
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 from labsim.scheduler.thread_exit import untraced
+from labwatch.findings.explanation import Explanation
 
 __tracebackhide__ = True
 
@@ -139,23 +140,16 @@ class ItemRunner(ABC):
         that only serves to explain a failure.
         """
         run = self.execution
-        if run.rules is None and run.journal is not None and (failed or self.settings.paper_rules != "off"):
-            run.rules = run.new_rule_check(run.journal, virtual=self.settings.sim).read()
-        return run.rules
+        return run.check_rules() if failed or self.settings.paper_rules != "off" else run.rules
 
     def explain(self, error: BaseException | None = None) -> Explanation:
         """Return the facts and likely causes of the failure; `error` is what the test raised. Most need the journal."""
         if isinstance(error, TooBusy):
             return Explanation(causes=(self.execution.findings.overload,))
-        rules = self.rules(failed=True)
-        facts, causes = explain(self.execution, self.caught_warnings, rules.broken if rules else [], error)
+        found = explain(self.execution, self.caught_warnings, error)
         loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
-        others = (
-            self.which_half,
-            loop and shown(loop.message(self.execution.source())),
-            self.execution.findings.overload,
-        )
-        return Explanation(facts, tuple(filter(None, (*others, *causes))))
+        others = self.which_half, loop and shown(loop.message(self.execution.source()))
+        return Explanation(found.facts, (*filter(None, others), *found.causes))
 
     def _how_to_get_facts(self, error: BaseException | None) -> tuple[str, ...]:
         """Only a trial in virtual time, and in one process, can be repeated with a recording."""
@@ -293,10 +287,12 @@ class LabTestRunner(ItemRunner):
         facts = self._facts_of_broken_rule(rules) if rules.broken else ()
         for broken in rules.broken:
             self.warn(broken.rule, shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
-            for fact in facts if broken is rules.broken[0] else ():
+            for fact in facts:
                 self.print_line(f"    {fact}")
-        for hint in rules.hints if self.settings.paper else ():
-            self.print_line(f"  paper: hint: {hint}")
+            facts = ()  # they belong to the first rule
+        if self.settings.paper:
+            for hint in rules.hints:
+                self.print_line(f"  paper: hint: {hint}")
         for kind, warning in rules.warnings.items():
             self.warn(kind, warning, counts=rules.counts(kind))
 

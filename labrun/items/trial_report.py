@@ -232,8 +232,7 @@ class TrialReport:
         record, rules = self._record, self._rules
         if rules is None or not (self._settings.paper or rules.broken or rules.warnings):
             return []
-        explained = [broken for broken in record.broken if any(broken in cause for cause in record.causes)]
-        return [line for line in (*rules.lines(), *rules.unchecked) if not any(broken in line for broken in explained)]
+        return [*rules.lines(record.causes), *rules.unchecked]
 
     def _which_half_advice(self) -> str:
         """Mention --which-half if the solution has several pieces, and all are the user's own."""

@@ -13,10 +13,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
+    from labwatch.findings.evidence import Evidence
+    from labwatch.findings.finding import Detector
+    from labwatch.groups import Rules
     from labwatch.views.narrator import Narrator
 
 T = TypeVar("T")
@@ -120,7 +123,10 @@ class Lab:
 
     judge: Lazy[type[Judge]] = Lazy("labrun.isolated.judge.judge:Judge")  # runs the harness with --isolate
     hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
+    rules: Lazy[Callable[..., Rules]] | None = None  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor
     extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
+    examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
+    detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
     narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
 
     @property

@@ -11,15 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import pairwise
 
 import pytest
 
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, message_of
+from labrun.trials.evidence import shows
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
-from labwatch.journal import Event, Failed, Sent, Took
+from labwatch.findings.finding import FLOOD
+from labwatch.journal import Event, Failed, Sent
 
 __tracebackhide__ = True
 
@@ -29,11 +30,6 @@ MIN_LOST: dict[Cause, float] = {"lab": 0.25, "deadlock": 2.0, "timeout": 2.0}
 """The seconds of standstill that can explain a failure, by its cause. A quarter of a second can start an election."""
 
 WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
-
-# A flood is measured by the gaps between the RPCs from one server to another, because standstills lower its mean rate.
-SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.
-MAX_SHORT_GAPS = 50  # on a busy machine, the RPCs of a correct Raft may pile up, and then leave together
-MAX_RPCS_PER_COMMAND = 4  # in addition
 
 
 class TooBusy(LabFailure):
@@ -67,8 +63,7 @@ def _judge_overload(run: TrialRun, error: BaseException) -> bool:
     )
     if lost < MIN_LOST[cause]:
         return False
-    run.findings.overload = _describe_flood(events)
-    if run.findings.overload or _is_wrong_on_any_machine(run, error, events):
+    if shows(run, FLOOD) or _is_wrong_on_any_machine(run, error, events):
         return False
     run.findings.overload = (
         f"the machine did not let the test run for {lost:.1f} of its last {recent:.1f} s, so this result says nothing "
@@ -81,24 +76,6 @@ def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequen
     if run.findings.busy_loop or run.findings.self_deadlocks or kind_of(error) in WRONG_RESULTS:
         return True
     if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
-        return True  # no server even tried to become the leader
-    if run.rules is None and run.journal is not None:
-        run.rules = run.new_rule_check(run.journal, virtual=False).read()
-    return bool(run.rules and run.rules.failing)
-
-
-def _describe_flood(events: Sequence[Event]) -> str:
-    """Describe a server that mostly sent RPCs in quick succession, and more than commands need. "" if there is none."""
-    links: dict[tuple[int, int], list[float]] = {}
-    for e in events:
-        if isinstance(e, Sent) and e.server >= 0:  # not from a clerk
-            links.setdefault((e.server, e.to), []).append(e.time)
-    commands = sum(isinstance(e, Took) and bool(e.leads) for e in events)
-    for (sender, receiver), times in links.items():
-        quick = sum(later - earlier < SHORT_GAP for earlier, later in pairwise(times))
-        if quick > max(len(times) / 2, MAX_SHORT_GAPS + MAX_RPCS_PER_COMMAND * commands):
-            return (
-                f"server {sender} sent server {receiver} {quick} RPCs within {1000 * SHORT_GAP:.0f} ms of the one "
-                "before, which keeps the machine busy: the lab allows about ten heartbeats a second"
-            )
-    return ""
+        return True  # no server even tried to reach another one
+    rules = run.check_rules()
+    return bool(rules and rules.failing)

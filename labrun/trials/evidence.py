@@ -1,32 +1,30 @@
-"""Explain a failed trial: collect its evidence, and choose its facts (labwatch.facts) and causes."""
+"""Collect the evidence of a trial, and explain it with its lab's detectors (labwatch.findings).
+
+The detectors are imported when they are needed, because passing trials do without them.
+"""
 
 from __future__ import annotations
 
 import traceback
 import warnings
-from collections.abc import Iterable, Sequence
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 from labrpc.harness.failures import kind_of
 from labrpc.harness.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of
-from labwatch import Broken, Journal
-from labwatch.source import Source
-from labwatch.source.lines import Complaint, Line, Raised, SelfDeadlock
+from labwatch import Journal
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.explanation import Explanation, no_cause, no_facts
+from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
-    from labrun.labs.lab2.model.trial_index import Evidence, ServiceEvidence, TrialIndex
     from labrun.trials.trial_run import TrialRun
 
-
-class Explanation(NamedTuple):
-    """The lines that follow the message of a failure."""
-
-    facts: tuple[str, ...] = ()
-    causes: tuple[str, ...] = ()
+NOT_REPEATABLE = "no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"
 
 
 def has_facts(error: BaseException | None) -> bool:
@@ -37,91 +35,57 @@ def has_facts(error: BaseException | None) -> bool:
     return cause_of(error) in ("lab", "died", "paper", "deadlock") and not is_too_deep
 
 
-def explain(
-    run: TrialRun, seen: Iterable[warnings.WarningMessage], broken: Sequence[Broken], error: BaseException | None = None
-) -> Explanation:
-    """Explain a trial, given its warnings, the broken rules of the paper and what the test raised.
-
-    Causes need its journal, and facts also its recording. After an internal error, the only line says so.
-    """
-    from labrun.labs.lab2.diagnoses import likely_causes  # imported here, because few trials need it
-    from labrun.labs.lab2.model.trial_index import TrialIndex
+def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseException | None = None) -> Explanation:
+    """Explain a trial, given its warnings and what the test raised. Causes need its journal, facts its recording."""
+    from labwatch.findings.present import present
 
     if run.journal is None:
         return Explanation()
-    facts: list[str] = []
     try:
-        trial = TrialIndex(_evidence(run, run.journal, seen, broken, error))
-        facts, failed = _facts(run, trial, error)
-        causes = likely_causes(trial, with_guesses=not facts)
+        trial = run.lab.examined_trial.load()(_evidence(run, run.journal, seen, error))
+        found = present(trial, run.lab.detectors.load())
     except Exception as e:
-        failed, causes = [], [f"unknown, because the diagnosis failed; {_internal_error(e)}"]
-    return Explanation(tuple(map(shown, facts + failed)), tuple(map(shown, causes)))
-
-
-def _facts(run: TrialRun, trial: TrialIndex, error: BaseException | None) -> tuple[list[str], list[str]]:
-    """Return the facts of a trial, and a line that says why there are none, if something went wrong."""
-    from labrun.labs.lab2.diagnoses import is_explained_by_source
-    from labrun.labs.lab2.facts.selection import choose_facts
-
-    recording = run.recording
+        return Explanation(causes=(shown(no_cause(e)),))
     if not run.is_repeatable:
-        return [], ["no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"]
-    if recording is None or not has_facts(error):
-        return [], []
-    try:
-        if recording.error is not None:
-            raise recording.error
-        is_needed = recording.raised or not is_explained_by_source(trial)
-        return choose_facts(recording, trial) if is_needed and (error is not None or trial.evidence.broken) else [], []
-    except Exception as e:
-        return [], [f"no changes of fields are shown; {_internal_error(e)}"]
+        found = replace(found, facts=(NOT_REPEATABLE,))
+    elif run.recording and run.recording.error and has_facts(error):
+        found = replace(found, facts=(no_facts(run.recording.error),))
+    return replace(found, facts=tuple(map(shown, found.facts)), causes=tuple(map(shown, found.causes)))
 
 
-def _internal_error(e: Exception) -> str:
-    place = traceback.extract_tb(e.__traceback__)[-1]
-    return f"please report this internal error: {e!r} at {Path(place.filename).name}:{place.lineno}"
+def shows(run: TrialRun, kind: str) -> bool:
+    """Whether a detector of the lab finds something of this kind in the trial's journal."""
+    detectors = [detector for detector in run.lab.detectors.load() if detector.kind == kind]
+    if run.journal is None or not detectors:
+        return False
+    trial = run.lab.examined_trial.load()(_evidence(run, run.journal, (), None))
+    return any(finding for detector in detectors for finding in detector(trial))
 
 
 def _evidence(
-    run: TrialRun,
-    journal: Journal,
-    seen: Iterable[warnings.WarningMessage],
-    broken: Sequence[Broken],
-    error: BaseException | None,
+    run: TrialRun, journal: Journal, seen: Iterable[warnings.WarningMessage], error: BaseException | None
 ) -> Evidence:
-    from labrun.labs.lab2.model.trial_index import Evidence
-
-    source, call = run.source(error), run.findings.locked_call
+    source, call, rules = run.source(error), run.findings.locked_call, run.check_rules()
+    is_recorded = run.recording and run.recording.error is None and run.is_repeatable and has_facts(error)
     return Evidence(
         journal,
-        source.pieces[0],
-        call=call and call._replace(line=source.line(*call.line[:3])),
+        source,
+        recording=run.recording if is_recorded else None,
+        of_rules=rules.findings if rules else (),
+        error=None if error is None else _raised(source, error),
+        failure=kind_of(error),
+        threads=run.trial.threads if run.trial else (),
+        locked_call=call and call._replace(line=source.line(*call.line[:3])),
         self_deadlocks=[
             SelfDeadlock(thread, lock, _line_of(source, at), _line_of(source, held))
             for thread, lock, at, held in run.findings.self_deadlocks
         ],
         complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
-        broken=broken,
-        error=None if error is None else _raised(source, error),
-        failure=kind_of(error),
-        holds_messages=any(step.kind == "hold" for step in (run.trial.events if run.trial else ())),
-        threads=run.trial.threads if run.trial else (),
-        service=_service_evidence(source.pieces[1], run.trial) if run.service and run.trial else None,
+        holds_messages=run.trial is not None and any(step.kind == "hold" for step in run.trial.events),
         has_busy_loop=run.findings.busy_loop is not None,
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
+        harness=run.trial,
     )
-
-
-def _service_evidence(source: Source, trial: Any) -> ServiceEvidence:
-    """`trial` is a Trial of kvraft.config."""
-    from labrun.labs.lab2.model.trial_index import ServiceEvidence
-
-    evidence = ServiceEvidence(source, trial.history, trial.clerk_calls, trial.maxraftstate)
-    evidence.unexpected_key = trial.unexpected_key
-    if trial.judgement and trial.judgement.verdict == "illegal":
-        evidence.wrong_key, evidence.explanation = trial.judgement.key, trial.judgement.explanation
-    return evidence
 
 
 def _line_of(source: Source, place: Any) -> Line:

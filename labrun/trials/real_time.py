@@ -77,7 +77,7 @@ class RealTrial(TrialRun):
         """Load the solution, and create its servers."""
         journal = Journal(time.monotonic, RING)
         journal.calls = self._calls.examine
-        self.rules = self.new_rule_check(journal, virtual=False).follow() if self.paper else None
+        self.follow_rules(journal)
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)
         self.trial = trial = self._make_trial(

@@ -13,12 +13,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from labrpc.harness.config import Config, Trial
 from labrpc.harness.observer import Observer
 from labrun.lab_files import harness_of
-from labrun.labs import part_in_name
+from labrun.labs import PARTS, part_in_name
 from labrun.labs.record import EntryPoint, Lab
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
@@ -63,12 +63,14 @@ class Findings:
     locked_call: CallSite | None = None  # only found while the journal is kept
     busy_loop: BusyLoop | None = None
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
-    overload: str = ""  # what kept the machine busy (labrun.trials.busy_machine)
+    overload: str = ""  # why a busy machine has spoilt the trial (labrun.trials.busy_machine)
 
 
 @dataclass(eq=False, repr=False)  # pytest shows `make_config`, a method, in the report of a failure
 class TrialRun(ABC):
     """One run of the test function `test` in `file`, and what the report needs to know about it afterwards."""
+
+    virtual: ClassVar[bool] = False  # whether the trial's clock is virtual, or follows real time
 
     solutions: Solutions
     file: Path
@@ -139,8 +141,20 @@ class TrialRun(ABC):
     def execute(self, test: LabTest) -> None:
         """Run the test, and collect the findings without judging them. Raises what the test raises."""
 
-    def new_rule_check(self, journal: Journal, *, virtual: bool) -> RuleCheck:
-        return RuleCheck(journal, self.test, virtual=virtual, extended_rules=self.extended_rules)
+    def follow_rules(self, journal: Journal) -> None:
+        """With `paper`, check the rules while the trial runs. Call this before the journal's first event."""
+        self.rules = self._new_rule_check(journal).follow() if self.paper and self.lab.rules else None
+
+    def check_rules(self) -> RuleCheck | None:
+        """Return the rules of the finished trial, and check its journal now if need be. None if that is impossible."""
+        if self.rules is None and self.journal is not None and self.lab.rules:
+            self.rules = self._new_rule_check(self.journal).read()
+        return self.rules
+
+    def _new_rule_check(self, journal: Journal) -> RuleCheck:
+        part = self.lab.part(self.part) or PARTS.get(self.part)  # a course may use the name of another lab's part
+        durable = part is not None and part.saves_state
+        return RuleCheck(journal, self.lab, durable=durable, virtual=self.virtual, extended_rules=self.extended_rules)
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
         """Create servers for a fixture. Fixtures run before the test, and a simulated world only during it."""

@@ -29,7 +29,7 @@ __tracebackhide__ = True
 class WorldTrial(TrialRun):
     """A trial in a simulated world."""
 
-    virtual: ClassVar[bool] = True  # whether the world's clock is virtual, or follows real time
+    virtual: ClassVar[bool] = True
 
     _: KW_ONLY
     schedule: Schedule = "random"
@@ -43,7 +43,7 @@ class WorldTrial(TrialRun):
             return None
         journal = self._new_journal(world)
         self.journal = journal if self.keep_journal else None
-        self.rules = self.new_rule_check(journal, virtual=self.virtual).follow() if self.paper else None
+        self.follow_rules(journal)
         return journal
 
     def _new_journal(self, world: World) -> Journal:

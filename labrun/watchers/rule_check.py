@@ -1,4 +1,4 @@
-"""Check one trial against the rules of the Raft paper (labrun.labs.lab2.rules).
+"""Check one trial against the rules of its lab's protocol (Lab.rules).
 
 A RuleCheck follows the journal during the trial, or reads it afterwards. With `--paper`, `check` raises PaperBroken
 after the test has passed. Otherwise the findings are warnings, or explain a failure.
@@ -6,12 +6,15 @@ after the test has passed. Otherwise the findings are warnings, or explain a fai
 
 from __future__ import annotations
 
-from labrun.labs.lab2.rules import EXTENDED_RULES, Monitor
-from labrun.parts import must_save_state
+import functools
+from collections.abc import Sequence
+
+from labrpc.harness.wording import time_of
+from labrun.labs.record import Lab
 from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal
 from labwatch.findings.finding import HINT, Finding
-from labwatch.groups import RulesOfGroups
+from labwatch.groups import Rules, RulesOfGroups
 
 __tracebackhide__ = True
 
@@ -27,14 +30,21 @@ class PaperBroken(Exception):
 
 
 class RuleCheck:
-    """The paper's rules for one trial of `test`. `extended_rules` is the value of --extended-rules."""
+    """The rules for one trial of a lab that has some.
 
-    def __init__(self, journal: Journal, test: str, *, virtual: bool, extended_rules: ExtendedRules = "count") -> None:
+    `durable` says whether servers must save their state, and `extended_rules` is the value of --extended-rules.
+    """
+
+    def __init__(
+        self, journal: Journal, lab: Lab, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "count"
+    ) -> None:
+        assert lab.rules is not None
+        make = functools.partial(lab.rules.load(), durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
-        self._rules = RulesOfGroups(
-            journal, lambda: Monitor(durable=must_save_state(test), virtual=virtual, extended=extended_rules != "off")
+        self._rules = RulesOfGroups(journal, make)
+        self._only_listed = (
+            lab.extended_rules.load() if lab.extended_rules and extended_rules == "list" else frozenset()
         )
-        self._only_listed = EXTENDED_RULES if extended_rules == "list" else frozenset()
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:
@@ -52,7 +62,7 @@ class RuleCheck:
         return self
 
     @property
-    def monitor(self) -> RulesOfGroups[Monitor]:
+    def monitor(self) -> RulesOfGroups[Rules]:
         """The rules, after they have received all events so far."""
         self._journal.catch_up()
         return self._rules
@@ -91,11 +101,14 @@ class RuleCheck:
         reason = "not checked: the rest of the trial, because of an internal error; please report it"
         return [*self.monitor.unchecked, *(f"{reason}: {error!r}" for error in self._journal.failures)]
 
-    def lines(self) -> list[str]:
-        """Lines for the report: each broken rule, warnings and hints."""
-        lines = [f"broken: {broken.message} (at {broken.time:.3f} s)" for broken in self.broken]
-        lines += [f"warning: {warning}" for warning in self.warnings.values()]
-        return [*lines, *(f"hint: {hint}" for hint in self.hints)]
+    def lines(self, causes: Sequence[str] = ()) -> list[str]:
+        """Lines for the report: each broken rule, warnings and hints, unless one of the `causes` says the same."""
+        new = [finding for finding in self.findings if not any(finding.observation in cause for cause in causes)]
+        return [
+            *(f"broken: {f.observation} (at {time_of(f.events[-1])})" for f in new if f.certainty == "proved"),
+            *(f"warning: {f.with_kind}" for f in new if f.certainty == "warning"),
+            *(f"hint: {f.with_kind}" for f in new if f.family is HINT),
+        ]
 
     def check(self) -> None:
         """Raise PaperBroken if a rule is broken, and RuntimeError after an internal error."""

@@ -53,6 +53,9 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 }
 """The families that may follow from each finding of a family."""
 
+FLOOD = "flood"
+"""The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
+
 
 @dataclass(frozen=True)
 class Finding:

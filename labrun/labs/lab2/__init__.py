@@ -54,7 +54,10 @@ LAB = Lab(
     harness_modules=("raft.api", "raft.config", "raft.persister"),
     judge=Lazy("labrun.labs.lab2.isolated.judge:RaftJudge"),
     hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
+    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
+    detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
     narrator=Lazy("labrun.labs.lab2.model.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

@@ -1,6 +1,6 @@
 """An index of a trial of lab 3: the Calls and the log entries that belong to each operation of a clerk.
 
-    service = ServiceIndex(trial, evidence)
+    service = ServiceTrial(evidence).service
     service.calls(operation)      # to servers, in order
     service.entries(operation)    # that servers passed to Start for it, in order
 
@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import functools
 import math
 import re
 from collections import defaultdict
@@ -21,7 +22,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import labgob
-from labrun.labs.lab2.model.trial_index import ServiceEvidence, TrialIndex
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
 from labwatch.source.lines import Line
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
     from kvraft._harness.contradictions import Contradiction
     from kvraft._harness.operation import Operation
+    from kvraft.config import Trial
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
 
@@ -52,13 +54,17 @@ class Entry:
 class ServiceIndex:
     """The operations of a trial, with their Calls and log entries."""
 
-    def __init__(self, trial: TrialIndex, evidence: ServiceEvidence) -> None:
+    def __init__(self, trial: TrialIndex) -> None:
         self.trial = trial
-        self.evidence = evidence
-        self.places = ServicePlaces(evidence.source)
+        self.harness: Trial = trial.evidence.harness
+        self.source = trial.evidence.source.pieces[1]
+        self.places = ServicePlaces(self.source)
+        judgement = self.harness.judgement
+        self._refutation = judgement if judgement and judgement.verdict == "illegal" else None
+        self.wrong_keys = {self.harness.unexpected_key, self._refutation and self._refutation.key}  # as the test says
         self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
         self._of_clerks: dict[int, list[Operation]] = defaultdict(list)
-        for call in evidence.calls:
+        for call in self.harness.clerk_calls:
             if id(call.operation) not in self._calls:
                 self._of_clerks[call.clerk].append(call.operation)
             self._calls[id(call.operation)].append(call)
@@ -116,9 +122,13 @@ class ServiceIndex:
         get, write, kind = contradiction
         if kind == "missing":
             return write
-        puts = (o for o in self.evidence.history if (o.kind, o.key) == ("Put", get.key))
+        puts = (o for o in self.harness.history if (o.kind, o.key) == ("Put", get.key))
         between = [put for put in puts if write.returned < put.called and put.returned < get.called]
         return between[-1] if between and kind == "replaced" else None
+
+    def has_failed_with(self, contradiction: Contradiction) -> bool:
+        """Whether the message of the failure already shows a contradiction."""
+        return self._refutation is not None and str(contradiction) in self._refutation.explanation
 
     def shows_operations(self) -> bool:
         """Whether the log shows which operations it contains, so that an operation which is not found is not there.
@@ -149,6 +159,16 @@ class ServiceIndex:
             return list(writes.values())
         best = max(others, key=lambda other: other[:2], default=None)
         return [best[2]] if best and best[0] >= 0.5 else []
+
+
+class ServiceTrial(TrialIndex):
+    """The model that the detectors of lab 3 get: a trial of Rafts, with the operations of their service."""
+
+    serves_the_test = False
+
+    @functools.cached_property
+    def service(self) -> ServiceIndex:
+        return ServiceIndex(self)
 
 
 def fields_of(message: bytes | None) -> dict[str, Any]:

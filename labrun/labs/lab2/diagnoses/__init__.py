@@ -1,48 +1,103 @@
-"""Likely causes of a failed trial, found in its journal and in the solution's source.
+"""The detectors of a Raft's mistakes, with causes before their effects (labwatch.findings).
 
-    likely(Evidence(journal, source, ...))    # at most three messages, the most telling first
-
-Each diagnosis is a generator that takes an index of the trial and yields messages, of which only the first one is
-shown. `lab2` and `lab3` list the diagnoses in their order.
-
-A message states what was observed in the trial, with servers and times. After the mark GUESS, it may go on with a
-question or the functions to look at. That part is left out if the trial has a recording that shows the lines.
-A diagnosis that needs something unknown, such as a field with another name than in the paper, yields nothing.
-Nothing proves that the observation made the test fail, so the messages are called likely causes.
+A detector that needs something unknown, such as a field with another name than in the paper, yields nothing. Nothing
+proves that an observation made the test fail, so the lab calls it a likely cause.
 """
 
 from __future__ import annotations
 
-from labrun.labs.lab2.diagnoses import leaders
-from labrun.labs.lab2.diagnoses.common import finish, first_message
-from labrun.labs.lab2.diagnoses.order import PITFALLS, likely_in_lab_2
-from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
+from labrun.labs.lab2.diagnoses import (
+    applying,
+    elections,
+    interface,
+    leaders,
+    persistence,
+    progress,
+    replication,
+    rules,
+    threads,
+    traffic,
+)
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labwatch import detectors as general
+from labwatch.detectors import circumstances, locks
+from labwatch.findings.finding import Detector, earliest, only_if
 
-MAX_CAUSES = 3
+MISTAKES: list[Detector[TrialIndex]] = [
+    elections.milliseconds_for_seconds,
+    elections.election_storm,
+    interface.wrong_return_value,
+    interface.wrong_term_from_start,
+    interface.wrong_first_index,
+    interface.ignored_message,
+    replication.next_index_below_1,
+    persistence.nothing_saved,
+    persistence.lost_in_restart,
+    earliest(
+        interface.start_on_a_follower,
+        elections.claims_to_lead,
+        leaders.kept_leading,
+        leaders.obeyed_older_leader,
+        persistence.forgot_in_a_crash,
+        replication.accepted_beyond_its_log,
+        replication.entry_added_twice,
+        applying.applied_too_early,
+        applying.snapshot_not_saved,
+        rules.broken_rule,
+        applying.different_commands,
+        applying.applied_out_of_order,
+        applying.rejected_message,
+    ),
+]
+"""Mistakes that no service can cause."""
 
+SYMPTOMS: list[Detector[TrialIndex]] = [
+    threads.delayed_calls,
+    rules.warning,
+    threads.slow_handlers,
+    threads.calls_wait_for_calls,
+    threads.silent_during_a_call,
+    elections.no_candidates,
+    elections.election_in_term_0,
+    elections.winner_does_not_lead,
+    leaders.no_heartbeats,
+    leaders.rare_heartbeats,
+    replication.no_entries_sent,
+    elections.newer_log_refused,
+    elections.no_votes_granted,
+    elections.voters_never_stand,
+    elections.split_votes,
+    leaders.heartbeats_to_itself,
+    elections.no_election_without_a_leader,
+    leaders.newer_term_ignored,
+    applying.nothing_applied,
+    replication.everything_refused,
+    replication.no_op_sent,
+    replication.majority_not_committed,
+    applying.no_snapshots_sent,
+    applying.log_not_trimmed,
+    replication.lost_call_taken_for_refusal,
+    replication.backs_up_in_small_steps,
+    replication.entries_sent_again,
+    elections.simultaneous_candidates,
+    replication.entry_of_older_term_waits,
+    elections.heartbeats_pause,
+]
+"""Reasons why a Raft makes no progress, or makes it slowly."""
 
-def likely(evidence: Evidence) -> list[str]:
-    return likely_causes(TrialIndex(evidence), with_guesses=True)
-
-
-def likely_causes(trial: TrialIndex, *, with_guesses: bool) -> list[str]:
-    """The messages for a trial. The guesses in them are for trials without facts (labwatch.facts)."""
-    return [finish(message, with_guess=with_guesses) for message in _messages(trial)[:MAX_CAUSES]]
-
-
-def is_explained_by_source(trial: TrialIndex) -> bool:
-    """Whether a cause names a Python mistake with its line. Changes of fields would only show its consequences."""
-    return not trial.evidence.journal.dropped and bool(first_message(PITFALLS, trial))
-
-
-def _messages(trial: TrialIndex) -> list[str]:
-    evidence = trial.evidence
-    if not trial.n or evidence.journal.dropped:  # only a solution that floods the network causes so many events
-        return first_message([leaders.too_many_heartbeats], trial)
-    if evidence.service is None:
-        return likely_in_lab_2(trial)
-    from labrun.labs.lab3.diagnoses.order import (
-        likely_in_lab_3,  # here, because lab 2 must work without the package kvraft
-    )
-
-    return likely_in_lab_3(trial, evidence.service)
+DETECTORS: list[Detector[TrialIndex]] = [
+    *general.WITHOUT_JOURNAL,
+    *only_if(lambda trial: trial.evidence.journal.dropped, traffic.flood),
+    circumstances.incomplete_journal,
+    *general.PITFALLS,
+    *general.DEFECTS,
+    locks.call_with_lock_held,
+    *MISTAKES,
+    *general.DISTORTIONS,
+    *SYMPTOMS,
+    traffic.flood,
+    traffic.surplus_rpcs,
+    interface.unknown_names,
+    progress.untrimmed_log,
+    progress.stalled_stage,
+]

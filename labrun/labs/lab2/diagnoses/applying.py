@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from labrpc.harness.wording import named_servers as named
-from labrpc.harness.wording import short_repr
-from labrpc.harness.wording import time_of as at
+from labrpc.harness.wording import joined, named_servers, short_repr, time_of
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, answered_at, by_link, where
+from labrun.labs.lab2.diagnoses.common import MANY_REFUSALS, REACTION_TIME, answered_at, are_equal, by_link
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
-from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.source.lines import Line
+from labwatch.findings.finding import SYMPTOM, WRONG_STEP, Finding, detects
 
 
-def nothing_applied(trial: TrialIndex) -> Iterator[str]:
+@detects("nothing applied", SYMPTOM)
+def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
     """A server accepted AppendEntries with a LeaderCommit, stayed connected, and never put anything on applyCh."""
     first: dict[int, RaftCall] = {}  # by server: the first such message
     nothing = next((call.commit for call in trial.calls_of("append")), 0)  # LeaderCommit before any entry is committed
@@ -37,58 +36,178 @@ def nothing_applied(trial: TrialIndex) -> Iterator[str]:
     others = [s for s, state in trial.servers.items() if state.put]
     if others:
         least = min(call.commit for call in silent.values())
-        yield (
-            f"{named(silent)} accepted AppendEntries with LeaderCommit {least} or more, from {at(call.delivered)} on, "
-            f"and put nothing on applyCh by {trial.end:.1f} s, though {named(others)} did{GUESS}: does "
-            f"{trial.handler('append')} update commitIndex, and wake the thread that applies?"
+        yield Finding(
+            f"{named_servers(silent)} accepted AppendEntries with LeaderCommit {least} or more, from "
+            f"{time_of(call.delivered)} on, and put nothing on applyCh by {trial.end:.1f} s, though "
+            f"{named_servers(others)} did",
+            "does AppendEntries update commitIndex, and wake the thread that applies?",
+            places=[trial.handler("append")],
         )
-    said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {at(call.sent)}"
-    if lines := trial.source.reads("applyCh"):
-        reason = pointers.never_runs(trial, lines)
-        said += f"; applyCh is used at {', '.join(map(str, lines[:3]))}"
-        said += f", but {reason}" if reason else pointers.hidden_errors(trial)
-    yield said
+    said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {time_of(call.sent)}"
+    lines = trial.source.reads("applyCh")
+    if lines and (reason := pointers.never_runs(trial, lines)):
+        yield Finding(f"{said}; applyCh is used at {lines[0]}, but {reason}")
+    question = f"is the thread that applies running, and woken after each commit?{pointers.hidden_errors(trial)}"
+    yield Finding(said, question, places=[*lines, *trial.writers("commit")])
 
 
-def different_commands(trial: TrialIndex) -> Iterator[str]:
-    """Two servers put commands on applyCh at one index that came from different calls of Start."""
-    started = {repr(took.command) for took in trial.accepted}  # others may be commands that a service has changed
-    for index, by_server in sorted(trial.put.items()):
-        known = {repr(put.command): put for put in by_server.values() if repr(put.command) in started}
-        if len(known) > 1:
-            one, other, *_ = known.values()
-            yield (
-                f"at index {index}, server {one.server} put {short_repr(one.command)} on applyCh, and server "
-                f"{other.server} {short_repr(other.command)}, at {at(other)} (State Machine Safety, Figure 3)"
+@detects("applies beyond LeaderCommit", WRONG_STEP)
+def applied_too_early(trial: TrialIndex) -> Iterator[Finding]:
+    """A server that had never led applied an entry beyond every LeaderCommit that had reached it."""
+    if not trial.counts_from_one() or not trial.has_field("append", "leadercommit"):
+        return
+    if trial.has_other_methods or "append" in trial.own_fields:
+        return  # they may have told it more
+    leaders = {call.sent.server for call in trial.calls_of("append")}
+    received = [(began.number, call) for call, began in trial.received("append")]
+    for server, known in sorted(trial.servers.items()):
+        if server in leaders or len(known.starts) > 1 or known.applied_snapshots:
+            continue
+        heard = [(number, call.commit) for number, call in received if call.sent.to == server]
+        for index, put in sorted((i, by_server[server]) for i, by_server in trial.put.items() if server in by_server):
+            most = max((commit for number, commit in heard if number < put.number), default=0)
+            if index <= most:
+                continue
+            installs = (
+                c for c, began in trial.received("install") if c.sent.to == server and began.number < put.number
             )
+            if install := next((c for c in installs if (c.args.lastincludedindex or 0) >= index), None):
+                yield Finding(
+                    f"server {server} received a snapshot up to index {install.args.lastincludedindex} at "
+                    f"{time_of(install.began)}, and put entry {index} on applyCh in its place",
+                    "does InstallSnapshot pass the snapshot to the thread that applies, and is it put first?",
+                    events=[install.began or install.sent, put],
+                    variables=("applied", "base", "commit"),
+                    places=[trial.handler("install"), *pointers.puts(trial)],
+                )
+            else:
+                yield Finding(
+                    f"server {server} applied index {index} at {time_of(put)}, but no leader had sent it a "
+                    f"LeaderCommit above {most}",
+                    "does AppendEntries wait for that?",
+                    events=[put],
+                    variables=("commit", "applied"),
+                    places=[trial.handler("append")],
+                )
 
 
-def applied_out_of_order(trial: TrialIndex) -> Iterator[str]:
+@detects("different commands", WRONG_STEP)
+def different_commands(trial: TrialIndex) -> Iterator[Finding]:
+    """Two servers applied commands at one index that came from different calls of Start, or have different values."""
+    started = {repr(took.command) for took in trial.accepted}  # others may be commands that a service has changed
+
+    def differ(one: j.Applied, other: j.Applied) -> bool:
+        texts = {repr(one.command), repr(other.command)}
+        return len(texts) == 2 and (texts <= started or not are_equal(one.command, other.command))
+
+    for _, by_server in sorted(trial.put.items()):
+        first, *others = by_server.values()
+        second = next((other for other in others if differ(first, other)), None)
+        if second is None:
+            continue
+        for put in by_server.values():
+            heard = _heard(trial, put)
+            of_leader = by_server.get(heard[-1].sent.server) if heard else None
+            if of_leader and differ(put, of_leader) and trial.counts_from_one():
+                yield _differs_from_leader(trial, put, of_leader, heard)
+        yield Finding(
+            f"at index {first.index}, server {first.server} applied {short_repr(first.command)} at {time_of(first)}, "
+            f"and server {second.server} {short_repr(second.command)} at {time_of(second)}",
+            events=[first, second],
+            variables=("log", "commit", "base"),
+        )
+
+
+def _differs_from_leader(trial: TrialIndex, put: j.Applied, of_leader: j.Applied, heard: list[RaftCall]) -> Finding:
+    question, call = _skipped_rule([call for call in heard if call.sent.server == of_leader.server], put.index)
+    is_old = any(took.index == put.index and are_equal(took.command, put.command) for took in trial.accepted)
+    return Finding(
+        f"server {put.server} applied {short_repr(put.command)} at index {put.index}, at {time_of(put)}, but its "
+        f"leader, server {of_leader.server}, has {short_repr(of_leader.command)} there",
+        question if is_old else "",  # the rules concern entries of older leaders
+        events=[of_leader, call.began, put] if call and call.began else [of_leader, put],
+        variables=("log", "commit", "base"),
+    )
+
+
+def _heard(trial: TrialIndex, put: j.Applied) -> list[RaftCall]:
+    """The AppendEntries that reached a server before it applied a message, since it last sent a request itself."""
+    sent = (c.sent.number for c in trial.calls.values() if c.sent.server == put.server)
+    since = max((number for number in sent if number < put.number), default=0)
+    return [c for c, began in trial.received("append") if c.sent.to == put.server and since < began.number < put.number]
+
+
+def _skipped_rule(heard: Sequence[RaftCall], index: int) -> tuple[str, RaftCall | None]:
+    """Ask about the rule that would have given a follower its leader's entry, and return the request for it."""
+    if bringing := next((c for c in heard if c.reply.success and (c.previous or 0) < index <= c.last), None):
+        return "does AppendEntries remove the entries that conflict with new ones before it commits?", bringing
+    committing = [call for call in heard if call.commit >= index]
+    if accepted := next((call for call in committing if call.yes), None):
+        if (accepted.previous or 0) >= index:
+            return "does AppendEntries compare the term at PrevLogIndex, in messages without entries too?", accepted
+        return "does AppendEntries commit no further than the last entry that a message compares or brings?", accepted
+    if refused := next((call for call in committing if call.yes is False), None):
+        return "does AppendEntries look at LeaderCommit only after the logs agree?", refused
+    return "", None
+
+
+@detects("applies out of order", WRONG_STEP)
+def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
     """A server put an entry on applyCh that follows neither the entry nor the snapshot before it.
 
     A save in the journal has only the size of its snapshot, so a server may restart with any snapshot of that size.
     """
-    if any(broken.rule == "installs an old snapshot" for broken in trial.evidence.broken):
-        return  # this rule says why
     made = [snapshot for known in trial.servers.values() for snapshot in known.snapshots]
-    # An entry may rightly follow a newer snapshot which CondInstallSnapshot has refused.
-    was_wrong = trial.evidence.failure == "wrong result" and not trial.evidence.service
+    rejected = _rejected(trial)  # otherwise an entry may follow a newer snapshot which CondInstallSnapshot has refused
     for server, known in sorted(trial.servers.items()):
         if known.ignored:
             continue
-        for incarnation, applied in known.applied.items():
-            put = [e for e in known.applied_snapshots if e.incarnation == incarnation]
+        entries = [put for put in trial.events_of(server, j.Applied) if type(put.index) is int]
+        for incarnation, of_instance in itertools.groupby(entries, key=lambda put: put.incarnation):
+            snapshots = [e for e in known.applied_snapshots if e.incarnation == incarnation]
             sizes = _restored_sizes(known, incarnation)
             covered = {snapshot.index for snapshot in made if snapshot.size and snapshot.size in sizes}
             expected = {end + 1 for end in covered} | ({1} if 0 in sizes else set())
             last = 0
-            for time, index in applied:
-                ends = {snapshot.index for snapshot in put if snapshot.time <= time and snapshot.index >= last}
+            for put in of_instance:
+                ends = {e.index for e in snapshots if e.time <= put.time and e.index >= last}
                 expected |= {end + 1 for end in ends}
-                is_overtaken = time > trial.end - REACTION_TIME and was_wrong and max(ends, default=0) >= index
-                if expected and (index not in expected or is_overtaken):
-                    yield _describe_gap(trial, server, incarnation, time, index, max({last} | ends), sorted(covered))
-                last, expected = index, {index + 1}
+                is_overtaken = rejected and put.time > trial.end - REACTION_TIME and max(ends, default=0) >= put.index
+                if expected and (put.index not in expected or is_overtaken):
+                    gap = _describe_gap(trial, put, max({last} | ends), sorted(covered))
+                    yield replace(gap, events=[*_before(trial, put), put], variables=("applied", "base", "commit"))
+                last, expected = put.index, {put.index + 1}
+
+
+@detects("rejected message", WRONG_STEP)
+def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
+    """The test's service has rejected a message on applyCh. The failure says why, so this finding only has facts."""
+    failure = next((e for e in trial.evidence.journal.events if isinstance(e, j.Failed)), None)
+    if not (_rejected(trial) and failure and failure.background):
+        return
+    puts = (put for server in trial.servers for put in _messages_of(trial, server) if put.number < failure.number)
+    put = max(puts, key=lambda put: put.number, default=None)
+    if isinstance(put, j.Applied):
+        yield Finding(events=[*_before(trial, put), put], variables=("applied", "base", "commit"))
+    elif put:
+        received = _snapshot_received(trial, put, put.index)
+        yield Finding(events=[received, put] if received else [put])
+
+
+def _rejected(trial: TrialIndex) -> bool:
+    return trial.evidence.failure == "wrong result" and trial.serves_the_test
+
+
+def _messages_of(trial: TrialIndex, server: int) -> list[j.Applied | j.AppliedSnapshot]:
+    puts: list[j.Applied | j.AppliedSnapshot] = [*trial.events_of(server, j.Applied)]
+    return sorted([*puts, *trial.servers[server].applied_snapshots], key=lambda put: put.number)
+
+
+def _before(trial: TrialIndex, put: j.Applied) -> list[j.Event]:
+    """The message that an entry had to follow, or else the last save from which its server has restarted."""
+    earlier = [e for e in _messages_of(trial, put.server) if e.incarnation == put.incarnation and e.number < put.number]
+    saves = [saved for saved in trial.servers[put.server].saves if saved.incarnation < put.incarnation]
+    return [*(earlier or saves)[-1:]]
 
 
 def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
@@ -104,55 +223,50 @@ def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
     return sizes
 
 
-def _describe_gap(
-    trial: TrialIndex, server: int, incarnation: int, time: float, index: int, last: int, covered: list[int]
-) -> str:
-    said = f"at {time:.3f} s server {server} put index {index} on applyCh"
-    lines = trial.source.reads("applyCh")
-    if index > last and (received := skipped_snapshot(trial, server, incarnation, time, index)):
-        return (
-            f"{said} without the snapshot up to index {index - 1}, which it had received at {at(received)}: let one "
-            f"thread put snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
-        )
-    snapshots = trial.servers[server].applied_snapshots
-    if overtaking := [e for e in snapshots if e.incarnation == incarnation and e.time <= time and e.index >= index]:
-        return (
-            f"{said}, after a snapshot up to index {overtaking[-1].index} at {at(overtaking[-1])}{GUESS}: let one "
-            f"thread put snapshots and entries on applyCh, in order{where(' and '.join(map(str, lines)))}"
-        )
-    installed = [e for e in snapshots if e.incarnation < incarnation]
-    if not last and installed and installed[-1].index == index - 1 and index - 1 not in covered:
-        return (
+def _describe_gap(trial: TrialIndex, put: j.Applied, last: int, covered: list[int]) -> Finding:
+    """`last` is the index before the entry, and `covered` has those at which a restored snapshot may end."""
+    index, puts = put.index, pointers.puts(trial)
+    said = f"at {time_of(put)} server {put.server} put index {index} on applyCh"
+    one_thread = "does one thread put both snapshots and entries on applyCh, in order?"
+    if index > last and (received := _snapshot_received(trial, put, index - 1)):
+        said += f" without the snapshot up to index {index - 1}, which it had received at {time_of(received)}"
+        return Finding(said, one_thread, places=[*puts, trial.handler("install")])
+    snapshots = [e for e in trial.servers[put.server].applied_snapshots if e.time <= put.time]
+    if newer := [e for e in snapshots if e.incarnation == put.incarnation and e.index >= index]:
+        said += f", after a snapshot up to index {newer[-1].index} at {time_of(newer[-1])}"
+        return Finding(said, one_thread, places=puts)
+    if last:
+        starters = trial.places.starters(puts[-1]) if puts else []
+        question = f"can the threads from {joined(starters[:2])} put at once?" if len(starters) > 1 else ""
+        return Finding(f"{said} after index {last}", question, places=puts)
+    if snapshots and snapshots[-1].index == index - 1 and index - 1 not in covered:
+        return Finding(
             f"{said} first, and had restarted without the snapshot up to index {index - 1}, which it had installed at "
-            f"{at(installed[-1])}{GUESS}: does {trial.handler('install')} save the snapshot together with the log?"
+            f"{time_of(snapshots[-1])}",
+            "does InstallSnapshot save the snapshot together with the log?",
+            places=[trial.handler("install")],
         )
-    if not last and covered:
-        ends = f" up to index {' or '.join(map(str, covered))}" if len(covered) <= 3 else ""
-        return (
-            f"{said} first, and had restarted with a snapshot{ends}{GUESS}: are the log and its snapshot saved "
-            f"together, and does Make continue after the snapshot?{pointers.see(_saving_and_restoring(trial), ' See')}"
+    if covered:
+        ends = f" up to index {joined(covered, 'or')}" if len(covered) <= 3 else ""
+        return Finding(
+            f"{said} first, and had restarted with a snapshot{ends}",
+            "are the log and its snapshot saved together, and does Make continue after the snapshot?",
+            places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
         )
-    puts = pointers.puts(trial)
-    place = f" (applyCh is used at {puts[-1]})" if puts else ""
-    if last and puts and len(starters := trial.places.starters(puts[-1])) > 1:
-        place += f"{GUESS}: {starters[0]} and {starters[1]} start that function; can two threads put at once?"
-    return f"{said} after index {last}{place}" if last else f"{said} first, and it must be 1{place}"
+    return Finding(f"{said} first, and it must be 1", places=puts)
 
 
-def _saving_and_restoring(trial: TrialIndex) -> list[Line | None]:
-    return [trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")[:1]]
-
-
-def skipped_snapshot(trial: TrialIndex, server: int, incarnation: int, time: float, index: int) -> j.Began | None:
-    """The InstallSnapshot that a server had received since its start, and that covers the entries before `index`."""
+def _snapshot_received(trial: TrialIndex, put: j.OfServer, index: int) -> j.Began | None:
+    """The InstallSnapshot up to an index that an instance had received before it put a message on applyCh."""
     for call, began in trial.received("install"):
-        covered = call.args.lastincludedindex
-        if (call.sent.to, began.incarnation) == (server, incarnation) and began.time <= time and covered == index - 1:
+        is_own = (began.server, began.incarnation) == (put.server, put.incarnation)
+        if is_own and began.time <= put.time and call.args.lastincludedindex == index:
             return began
     return None
 
 
-def snapshot_not_saved(trial: TrialIndex) -> Iterator[str]:
+@detects("snapshot not saved", WRONG_STEP)
+def snapshot_not_saved(trial: TrialIndex) -> Iterator[Finding]:
     """After a server was given a snapshot, it saved a snapshot whose size differs from all that the services made.
 
     The save is reported if the save before it was correct, if the server never saved a snapshot correctly and had
@@ -172,45 +286,18 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[str]:
             late = never and returned and saved.time > made.time + REACTION_TIME
             discards = saved.number > made.number and 2 * saved.state < before.state
             if saved.snapshot not in sizes and (late or discards or before.snapshot in sizes):
-                yield (
-                    f"server {server} was given a snapshot of {made.size} bytes at {at(made)}, and saved one of "
-                    f"{saved.snapshot} bytes at {at(saved)}{GUESS}: does "
-                    f"Snapshot{where(trial.source.head('Snapshot'))} pass it to Save, and does every later save keep "
-                    f"it?{pointers.see(pointers.saves(trial), ' See')}"
+                yield Finding(
+                    f"server {server} was given a snapshot of {made.size} bytes at {time_of(made)}, and saved one of "
+                    f"{saved.snapshot} bytes at {time_of(saved)}",
+                    "does Snapshot pass it to Save, and does every later save keep it?",
+                    events=[made, saved],
+                    variables=("base",),
+                    places=[trial.source.head("Snapshot"), *pointers.saves(trial)],
                 )
 
 
-def older_snapshot_saved(trial: TrialIndex) -> Iterator[str]:
-    """A server replaced its saved snapshot by an older one. A snapshot is recognised by its size, if that is unique."""
-    indices: dict[int, set[int]] = defaultdict(set)  # by size
-    for known in trial.servers.values():
-        for snapshot in known.made_snapshots:  # on applyCh, a snapshot may have a wrong index
-            indices[snapshot.size].add(snapshot.index)
-    index_of = {size: index for size, (index, *others) in indices.items() if not others}
-    for server, known in sorted(trial.servers.items()):
-        for before, saved in itertools.pairwise(known.saves):
-            old, new = index_of.get(saved.snapshot), index_of.get(before.snapshot)
-            if old is None or new is None or old >= new or before.incarnation != saved.incarnation:
-                continue
-            yield (
-                f"server {server} replaced its saved snapshot up to index {new} by one up to index {old}, at "
-                f"{at(saved)}{GUESS}: {_ask_for_older_snapshot(trial, saved, old)}"
-            )
-
-
-def _ask_for_older_snapshot(trial: TrialIndex, saved: j.Saved, index: int) -> str:
-    """Ask about the function that got the snapshot up to this index just before it was saved."""
-    question = "ignore a snapshot that is older than the server's?"
-    made = (e.time for e in trial.servers[saved.server].made_snapshots if e.index == index)
-    if any(0 <= saved.time - time < REACTION_TIME for time in made):
-        return f"does Snapshot{where(trial.source.head('Snapshot'))} {question}"
-    installs = (began for call, began in trial.received("install") if call.args.lastincludedindex == index)
-    if any(began.server == saved.server and 0 <= saved.time - began.time < REACTION_TIME for began in installs):
-        return f"does {trial.handler('install')} {question}"
-    return f"does every save keep the newest snapshot?{pointers.see(pointers.saves(trial), ' See')}"
-
-
-def log_not_trimmed(trial: TrialIndex) -> Iterator[str]:
+@detects("log not trimmed", SYMPTOM)
+def log_not_trimmed(trial: TrialIndex) -> Iterator[Finding]:
     """After several snapshots, a server saved more state than before the first one, and the state has never shrunk."""
     for server, known in sorted(trial.servers.items()):
         made = [e for e in known.made_snapshots if e.incarnation == 1]
@@ -219,14 +306,16 @@ def log_not_trimmed(trial: TrialIndex) -> Iterator[str]:
         before = [saved.state for saved in known.saves if saved.number < made[0].number]
         after = [saved.state for saved in known.saves if saved.time > made[0].time + REACTION_TIME]
         if before and after and min(after) > before[-1] and all(b > 0.95 * a for a, b in itertools.pairwise(after)):
-            yield (
-                f"server {server} saved {before[-1]} bytes before its first snapshot, at {at(made[0])}, and "
-                f"{after[-1]} bytes after {len(made)} snapshots{GUESS}: does Snapshot"
-                f"{where(trial.source.head('Snapshot'))} discard the log up to its index, and save what is left?"
+            yield Finding(
+                f"server {server} saved {before[-1]} bytes before its first snapshot, at {time_of(made[0])}, and "
+                f"{after[-1]} bytes after {len(made)} snapshots",
+                "does Snapshot discard the log up to its index, and save what is left?",
+                places=[trial.source.head("Snapshot")],
             )
 
 
-def no_snapshots_sent(trial: TrialIndex) -> Iterator[str]:
+@detects("no snapshot sent", SYMPTOM)
+def no_snapshots_sent(trial: TrialIndex) -> Iterator[Finding]:
     """A follower refused AppendEntries many times, even with a PrevLogIndex that the leader's snapshot covers."""
     if trial.has_other_methods or "append" in trial.own_fields or any(trial.calls_of("install")):
         return
@@ -243,8 +332,9 @@ def no_snapshots_sent(trial: TrialIndex) -> Iterator[str]:
         server = last.sent.server
         covered = max((e.index for e in trial.servers[server].snapshots if e.time < last.sent.time), default=0)
         if covered and last.previous is not None and last.previous <= covered:
-            yield (
+            said = (
                 f"server {to} refused AppendEntries of server {server} {len(refused)} times, from "
-                f"{at(refused[0].sent)} on; server {server} has a snapshot up to index {covered}, and no server ever "
-                f"sent InstallSnapshot{pointers.unsent(trial, 'InstallSnapshot')}"
+                f"{time_of(refused[0].sent)} on; server {server} has a snapshot up to index {covered}, and no server "
+                "ever sent InstallSnapshot"
             )
+            yield pointers.unsent(trial, "install", said)

@@ -1,26 +1,29 @@
-"""Diagnoses about what a solution returns to the lab, puts on applyCh, and passes to labgob."""
+"""Diagnoses about what a solution returns to the lab, and puts on applyCh."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of as at
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.common import answered_at, where
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
-from labrun.labs.lab2.model.trial_index import TrialIndex
+from labwatch.findings.finding import DEFECT, HINT, WRONG_STEP, Finding, detects
 
 
-def wrong_return_value(trial: TrialIndex) -> Iterator[str]:
+@detects("wrong return value", DEFECT)
+def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
     """Start or GetState returned another number of values, or other types."""
     for name, event, expected in (
         ("Start", trial.wrong_start, "(index, term, isLeader), an int, an int and a bool"),
         ("GetState", trial.wrong_state, "(term, isLeader), an int and a bool"),
     ):
         if event is not None:
-            yield f"{name}{where(trial.source.head(name))} of server {event.server} did not return {expected}"
+            yield Finding(f"{name}{where(trial.source.head(name))} of server {event.server} did not return {expected}")
 
 
-def wrong_term_from_start(trial: TrialIndex) -> Iterator[str]:
+@detects("wrong term from Start", DEFECT, explains=("Start on a follower",))
+def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
     """Start accepted a command and returned a term in which its server has never been."""
     if trial.has_other_methods:
         return
@@ -29,13 +32,14 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[str]:
         terms = trial.terms[took.server]
         if took.leads and terms and took.term not in shown[took.server]:
             term = next((term for time, term, _ in reversed(terms) if time <= took.time), 0)
-            yield (
+            yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
-                f"{at(took)}, but the server led term {term}"
+                f"{time_of(took)}, but the server led term {term}"
             )
 
 
-def start_on_a_follower(trial: TrialIndex) -> Iterator[str]:
+@detects("Start on a follower", WRONG_STEP)
+def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
     """Start accepted a command on a server that had never asked for votes, or had followed a leader since."""
     if trial.n < 2 or trial.has_other_methods or not all(trial.has_field(kind, "term") for kind in ("vote", "append")):
         return
@@ -53,54 +57,43 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[str]:
                 followed[call.sent.to] = max(call.term or 0, followed.get(call.sent.to, 0))
         server = took.server
         if took.leads and (server not in stood or stood[server] < followed.get(server, 0) == took.term):
-            yield (
-                f"Start{where(trial.source.head('Start'))} of server {server} accepted a command at {at(took)}, "
-                f"though the server had not asked for votes in term {took.term}: only a leader may accept commands"
+            yield Finding(
+                f"Start{where(trial.source.head('Start'))} of server {server} accepted a command at {time_of(took)}, "
+                f"though the server had not asked for votes in term {took.term}: only a leader may accept commands",
+                events=[took],
+                variables=("role",),
             )
 
 
-def wrong_first_index(trial: TrialIndex) -> Iterator[str]:
+@detects("wrong first index", DEFECT, explains=(WRONG_STEP, "no entries sent"))
+def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
     """Start returned index 0, or never returned index 1 although the command got that index on applyCh."""
     lowest = min((index for _, index in trial.started if index is not None), default=1)
     for (server, index), took in trial.started.items():
         applied = [put.command for put in trial.put.get(1, {}).values()]
         if index == lowest and (index == 0 or (index > 1 and took.command in applied)):
-            yield (
-                f"Start{where(trial.source.head('Start'))} of server {server} returned index {index} at {at(took)}: "
-                "the first command has index 1, as in the paper and on applyCh"
+            yield Finding(
+                f"Start{where(trial.source.head('Start'))} of server {server} returned index {index} at "
+                f"{time_of(took)}: the first command has index 1, as in the paper and on applyCh"
             )
 
 
-def ignored_message(trial: TrialIndex) -> Iterator[str]:
+@detects("invalid message on applyCh", DEFECT)
+def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
     """A message on applyCh had an index, but neither CommandValid nor SnapshotValid."""
     ignored = sorted((e for s in trial.servers.values() for e in s.ignored if e.index), key=lambda e: e.number)
     if not ignored:
         return
     first, times = ignored[0], "once" if len(ignored) == 1 else f"{len(ignored)} times"
-    lines = list(trial.places.invalid_messages())
-    yield (
+    yield Finding(
         f"{times} a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; the first "
-        f"came from server {first.server} at {at(first)}, with index {first.index}"
-        f"{'; see the ApplyMsg at ' + ' or '.join(map(str, lines)) if lines else ''}"
+        f"came from server {first.server} at {time_of(first)}, with index {first.index}",
+        places=list(trial.places.invalid_messages()),
     )
 
 
-def undeclared_field(trial: TrialIndex) -> Iterator[str]:
-    """labgob warned about a private field, or about an attribute that the message's class does not declare."""
-    for complaint in trial.evidence.complaints:
-        if complaint.kind == "private":
-            yield f"{complaint.field} of {complaint.cls} begins with _, so it is not sent"
-        if complaint.kind == "undeclared":
-            place = "".join(f" at {line}" for line in trial.source.sets(complaint.field)[:1])
-            classes = {cls.__name__: getattr(cls, "__dataclass_fields__", {}) for cls, _ in trial.classes}
-            declared = f" (there are {', '.join(classes[complaint.cls])})" if classes.get(complaint.cls) else ""
-            yield (
-                f"{complaint.field} is set{place}, but {complaint.cls} declares no such field, so it is not sent"
-                f"{declared}"
-            )
-
-
-def unknown_names(trial: TrialIndex) -> Iterator[str]:
+@detects("unknown names", HINT)
+def unknown_names(trial: TrialIndex) -> Iterator[Finding]:
     """The log's fields in the messages have names that are not recognised, so most diagnoses do not apply."""
     missing = [
         f"{fields.name} has no {SPELT[name]}"
@@ -109,22 +102,7 @@ def unknown_names(trial: TrialIndex) -> Iterator[str]:
         if name in SPELT and not fields.has(name)
     ]
     if missing and trial.started and not any("Error: " in error for error in trial.errors):
-        yield (
+        yield Finding(
             f"unknown, because messages differ from Figure 2: {'; '.join(missing)}. With the paper's names, mistakes "
             "are found"
         )
-
-
-def reused_reply(trial: TrialIndex) -> Iterator[str]:
-    """labgob decoded a reply into an object that already held values.
-
-    A reply of AppendEntries comes first if a follower has refused, because an old Success hides the refusal.
-    """
-    refusing = {call.sent.request.reply_type.__name__ for call in trial.calls_of("append") if call.yes is False}
-    for complaint in sorted(trial.evidence.complaints, key=lambda complaint: complaint.cls not in refusing):
-        if complaint.kind == "used":
-            yield (
-                f"the reply object of the Call at {complaint.line} was used before: {complaint.cls}.{complaint.field} "
-                "already held a value when the reply arrived. False and 0 are not sent, so old values stay: make a new "
-                "reply for each Call"
-            )

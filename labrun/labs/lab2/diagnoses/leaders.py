@@ -8,57 +8,42 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from labrpc.harness.wording import time_of as at
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import GUESS, MANY_REFUSALS, REACTION_TIME, by_link
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labrun.labs.lab2.model.trial_index import TrialIndex
 from labwatch import journal as j
+from labwatch.findings.finding import SYMPTOM, TIMING, WRONG_STEP, Finding, detects
 
 
-def no_heartbeats(trial: TrialIndex) -> Iterator[str]:
+@detects("no heartbeats", SYMPTOM)
+def no_heartbeats(trial: TrialIndex) -> Iterator[Finding]:
     """A server said for long that it leads a term, and sent no AppendEntries in it."""
-    if trial.has_other_methods or not trial.has_field("append", "term") or any(kept_leading(trial)):
+    if trial.has_other_methods or not trial.has_field("append", "term"):
         return
     sent = {(c.sent.server, c.term) for kind in ("append", "install") for c in trial.calls_of(kind)}
     for server, known in trial.servers.items():
         led: dict[int, float] = {}
         for time, _, term, leads in known.states:
             if leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
-                yield (
-                    f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}, and sent "
-                    f"no AppendEntries in that term{pointers.unsent(trial, 'AppendEntries')}"
-                )
+                said = f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}"
+                yield pointers.unsent(trial, "append", f"{said}, and sent no AppendEntries in that term")
 
 
-def rare_heartbeats(trial: TrialIndex) -> Iterator[str]:
+@detects("rare heartbeats", TIMING)
+def rare_heartbeats(trial: TrialIndex) -> Iterator[Finding]:
     """A leader sent a follower AppendEntries at long intervals, while both were connected."""
     for calls, interval in intervals(trial.calls_of("append")):
         first = calls[0]
         since, until = first.sent.time, calls[-1].sent.time
         connected = all(trial.servers[s].was_connected(since, until) for s in (first.sent.server, first.sent.to))
         if interval > 0.4 and connected:
-            yield (
+            yield Finding(
                 f"server {first.sent.server}, leader of term {first.term}, sent server {first.sent.to} AppendEntries "
                 f"only every {interval:.2f} s, from {since:.3f} s on: election timeouts must be several times longer "
                 "than that, and the lab expects a new leader within 5 s"
-            )
-
-
-def too_many_heartbeats(trial: TrialIndex) -> Iterator[str]:
-    """A leader sent a follower AppendEntries without entries in quick succession."""
-    if not trial.has_field("append", "entries"):
-        return
-    for calls, interval in intervals(trial.heartbeats()):
-        news = len({call.commit for call in calls})  # a leader may report each commit at once
-        refusals = sum(call.log_differs for call in calls)  # and it may try again at once
-        if len(calls) > 2 * max(MANY_REFUSALS, news, 2 * refusals) and interval < 0.03:
-            often = f"every {1000 * interval:.0f} ms" if interval >= 0.001 else "one right after another"
-            yield (
-                f"server {calls[0].sent.server}, leader of term {calls[0].term}, sent server {calls[0].sent.to} "
-                f"AppendEntries without entries {often}: the lab allows about ten a second{GUESS}; see "
-                f"{pointers.way_to_call(trial, 'append')}"
             )
 
 
@@ -69,7 +54,8 @@ def intervals(calls: Iterable[RaftCall]) -> Iterator[tuple[list[RaftCall], float
             yield of, statistics.median(b.sent.time - a.sent.time for a, b in itertools.pairwise(of))
 
 
-def heartbeats_to_itself(trial: TrialIndex) -> Iterator[str]:
+@detects("heartbeats to itself", SYMPTOM)
+def heartbeats_to_itself(trial: TrialIndex) -> Iterator[Finding]:
     """A leader called its own AppendEntries, and then said in the same term that it does not lead."""
     for call in trial.calls_of("append"):
         server = call.sent.server
@@ -77,13 +63,15 @@ def heartbeats_to_itself(trial: TrialIndex) -> Iterator[str]:
             states = trial.servers[server].states
             later = [s for s in states if s[0] > call.began.time and s[1] == call.sent.incarnation]
             if later and later[0][2] == call.term and not later[0][3]:
-                yield (
-                    f"server {server} sent AppendEntries of term {call.term} to itself, at {at(call.sent)}, and said "
-                    f"at {later[0][0]:.3f} s that it does not lead that term{GUESS}: see {trial.call_site('append')}"
+                yield Finding(
+                    f"server {server} sent AppendEntries of term {call.term} to itself, at {time_of(call.sent)}, and "
+                    f"said at {later[0][0]:.3f} s that it does not lead that term",
+                    places=[trial.call_site("append")],
                 )
 
 
-def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
+@detects("ignores a newer term", SYMPTOM)
+def newer_term_ignored(trial: TrialIndex) -> Iterator[Finding]:
     """A server received a newer term in a request or reply, and later said that its term is older."""
     for call in trial.calls.values():
         if call.kind not in HANDLERS or call.args.term is None or not call.began or not call.delivered:
@@ -95,18 +83,22 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[str]:
         receiver: j.OfServer = call.delivered if in_reply else call.began
         states = trial.servers[receiver.server].states
         following = bisect.bisect(states, (call.delivered.time + patience,))
-        for time, incarnation, said, _ in states[following : following + 1]:
-            if incarnation == receiver.incarnation and said < term:
-                message = "a reply" if in_reply else call.sent.request.method
-                place = f"after {trial.call_site(call.kind)}" if in_reply else f"in {trial.handler(call.kind)}"
-                yield (
-                    f"server {receiver.server} received {message} with term {term} at {at(receiver)}, and said at "
-                    f"{time:.3f} s that its term is {said}{GUESS}: does it adopt a newer term {place}?"
-                    f"{pointers.see(pointers.term_adopters(trial), ' See also')}"
-                )
+        if following == len(states):
+            continue
+        time, incarnation, said, _ = states[following]
+        if incarnation == receiver.incarnation and said < term:
+            message = "a reply" if in_reply else call.sent.request.method
+            places = pointers.after_call(trial, call.kind) if in_reply else [trial.handler(call.kind)]
+            yield Finding(
+                f"server {receiver.server} received {message} with term {term} at {time_of(receiver)}, and said at "
+                f"{time:.3f} s that its term is {said}",
+                f"does it adopt the newer term of every {'reply' if in_reply else 'request'}?",
+                places=[*places, *pointers.term_adopters(trial)],
+            )
 
 
-def kept_leading(trial: TrialIndex) -> Iterator[str]:
+@detects("leads on in a newer term", WRONG_STEP)
+def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
     """A server acted as leader of a term in which it was no candidate, after it had led an older one."""
     if trial.has_other_methods:
         return
@@ -118,28 +110,30 @@ def kept_leading(trial: TrialIndex) -> Iterator[str]:
             if call.kind not in HANDLERS:
                 continue
             if call.sent.server == server and call.reply_term == term and call.delivered:
-                source = f"a reply at {at(call.delivered)}"
+                learned, places = f"a reply at {time_of(call.delivered)}", [*pointers.after_call(trial, call.kind)]
             elif call.sent.to == server != call.sent.server and call.term == term and call.began:
-                source = f"a request at {at(call.began)}"
+                learned, places = f"a request at {time_of(call.began)}", list(filter(None, [trial.handler(call.kind)]))
             else:
                 continue
-            yield (
+            yield Finding(
                 f"server {server} led term {max(candidacies)}, and at {time:.3f} s it acted as leader of term {term}, "
-                f"which it had only learned from {source}. A server that adopts a newer term becomes a follower "
-                f"(Figure 2, All Servers, rule 2){GUESS}: {_stepping_down(trial, server, term, call)}"
+                f"which it had only learned from {learned} (Figure 2, All Servers, rule 2)",
+                "does it become a follower when it adopts a newer term, and check its role before each request?",
+                events=[call.began or call.sent, first_act(trial, server, incarnation, term)],
+                variables=("role", "term"),
+                places=[*places, *pointers.term_adopters(trial), *pointers.way_to_call(trial, "append")],
             )
 
 
-def _stepping_down(trial: TrialIndex, server: int, term: int, call: RaftCall) -> str:
-    """Ask about the code that should have stopped a leader, which has learned a term from this Call."""
-    said = {leads for _, _, said_term, leads in trial.servers[server].states if said_term == term}
-    learned = pointers.after_call(trial, call.kind) if call.sent.server == server else trial.handler(call.kind)
-    adopting = f"see {learned}{pointers.see(pointers.term_adopters(trial), ', and also')}"
-    sending = f"is the role checked before each request? See {pointers.way_to_call(trial, 'append')}"
-    return adopting if True in said else sending if said else f"{adopting}. Also, {sending}"
+def first_act(trial: TrialIndex, server: int, incarnation: int, term: int) -> j.OfServer:
+    """The first request or answer of GetState with which one of `trial.leaders()` has acted as a leader."""
+    acts: list[j.OfServer] = [e for e in trial.events_of(server, j.Said) if e.leads and e.term == term]
+    acts += [call.sent for call in trial.calls_of("append") if (call.sent.server, call.term) == (server, term)]
+    return min((act for act in acts if act.incarnation == incarnation), key=lambda act: act.number)
 
 
-def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:
+@detects("accepts an older term", WRONG_STEP)
+def obeyed_older_leader(trial: TrialIndex) -> Iterator[Finding]:
     """A server accepted AppendEntries of a term below one that it had already been in.
 
     A success with a newer term is a refusal, unless the server saved a state of another size meanwhile.
@@ -160,8 +154,11 @@ def obeyed_older_leader(trial: TrialIndex) -> Iterator[str]:
             newer = bisect.bisect_right(known, call.term, key=lambda rise: rise[0])
             term, time = known[newer] if newer < len(known) else (0, trial.end)
             if time < call.began.time:
-                yield (
-                    f"server {call.sent.to} accepted AppendEntries of term {call.term} from server "
-                    f"{call.sent.server} at {at(call.began)}, but was in term {term} at {time:.3f} s{GUESS}: does "
-                    f"{trial.handler('append')} refuse older leaders?"
+                yield Finding(
+                    f"server {call.sent.to} accepted AppendEntries of term {call.term} from server {call.sent.server} "
+                    f"at {time_of(call.began)}, but was in term {term} at {time:.3f} s",
+                    "does AppendEntries refuse older leaders?",
+                    events=[call.began],
+                    variables=("term", "log"),
+                    places=[trial.handler("append")],
                 )

@@ -2,87 +2,71 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
 
 from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import GUESS, where
-from labrun.labs.lab2.model.trial_index import TrialIndex
-from labwatch.source.lines import describe
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labwatch import journal as j
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import CONTEXT, DEFECT, STALL, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
+from labwatch.findings.state_index import StateIndex, concerns
+from labwatch.source import Line
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change
+from labwatch.state.values import ABSENT
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
-END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")
-"""Parts of the errors that labgob, pickle and json raise for empty data."""
+MAKING_TIME = 0.002  # s from the last change in Make to its return
+SAVING_TIME = 0.05  # s after a change in which a crash may rightly lose it, because nothing depends on it yet
 
 
-def decoded_empty_state(trial: TrialIndex) -> Iterator[str]:
-    """A decoder found no data before any server had saved or sent anything."""
-    error = trial.evidence.error
-    if error is None or trial.calls or any(known.saves for known in trial.servers.values()):
-        return
-    if any(text in error.text for text in END_OF_DATA):
-        yield (
-            f"{error.line or 'the solution'} decodes saved data at the first start of a server, when the saved state "
-            "and the snapshot are empty: decode them only if they are not empty"
-        )
-
-
-def decoded_none(trial: TrialIndex) -> Iterator[str]:
-    """labgob found None where the solution had asked for another type."""
-    error = trial.evidence.error
-    found = re.search(r"labgob: cannot decode (.+?): Expected .*, got `null` - at `\$`$", error.text) if error else None
-    if error and found:
-        yield (
-            f"the value that {error.line or 'the solution'} decodes was saved as None: write `Decode({found[1]} | "
-            "None)`"
-        )
-
-
-def nothing_saved(trial: TrialIndex) -> Iterator[str]:
+@detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM, TIMING))
+def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
     """A server was restarted, and no server has ever saved anything, though one has asked for votes."""
     never = bool(trial.elections) and not any(known.saves for known in trial.servers.values())
     for server, known in sorted(trial.servers.items()):
         if never and len(known.starts) > 1:
-            yield (
-                f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything"
-                f"{pointers.see(pointers.saves(trial))}"
+            yield Finding(
+                f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything",
+                places=pointers.saves(trial),
             )
 
 
-def forgot_in_a_crash(trial: TrialIndex) -> Iterator[str]:
+@detects("forgets in a crash", WRONG_STEP)
+def forgot_in_a_crash(trial: TrialIndex) -> Iterator[Finding]:
     """After a restart, a server was in a lower term, or asked for votes without an entry that it had applied."""
-    for server, known in sorted(trial.servers.items()):
-        for incarnation, start in enumerate(known.starts[1:], 2):
-            lost = _lost_term(trial, server, incarnation, start) or _lost_entry(trial, server, incarnation)
-            if lost:
-                yield _describe(trial, server, start, *lost)
+    starts = (start for server in trial.servers for start in trial.events_of(server, j.Start) if start.incarnation > 1)
+    for start in sorted(starts, key=lambda start: start.number):
+        server, incarnation = start.server, start.incarnation
+        if lost := _lost_term(trial, server, incarnation, start.time) or _lost_entry(trial, server, incarnation):
+            said = f"server {server} {lost[0]} before it was restarted at {start.time:.3f} s, and {lost[1]} afterwards"
+            yield replace(_ask_about_saving(trial, start, said), events=[start])
 
 
-def _describe(trial: TrialIndex, server: int, start: float, before: str, after: str) -> str:
-    saves = [saved.time for saved in trial.servers[server].saves if saved.time < start]
-    said = f"server {server} {before} before it was restarted at {start:.3f} s, and {after} afterwards"
+def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
+    saves = [saved.time for saved in trial.servers[start.server].saves if saved.time < start.time]
     if not saves:
-        return f"{said}; it had saved nothing"
+        return Finding(f"{said}; it had saved nothing", places=pointers.saves(trial))
     lines = trial.source.reads("ReadRaftState")
     if not lines:
-        return (
-            f"{said}; no line reads the saved state: call ReadRaftState of the persister that "
-            f"Make{where(trial.source.head('Make'))} receives"
-        )
+        question = "does Make call ReadRaftState of the persister that it receives?"
+        return Finding(said, question, places=[trial.source.head("Make")])
     said += f"; it had saved before, last at {max(saves):.3f} s"
     if reason := pointers.never_called(trial, lines):
-        return f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}"
-    if function := _last_change(trial, server, max(saves), start):
-        return f"{said}{GUESS}: does it save after every change, also in {function}?"
-    return (
-        f"{said}{GUESS}: does it save after every change, and does Make reach {lines[0]}, which reads the saved state?"
-    )
+        return Finding(f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}")
+    if function := _last_change(trial, start.server, max(saves), start.time):
+        return Finding(said, "does it save after every change?", places=[function])
+    question = "does it save after every change, and does Make restore all that it has saved?"
+    return Finding(said, question, places=[*pointers.saves(trial), *lines])
 
 
-def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> str:
-    """The function that has changed the server's state after its last save, or "". Both times are in seconds."""
+def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> Line | None:
+    """The function that has changed the server's state after its last save. Both times are in seconds."""
     if any(took.server == server and saved + MAX_START_TIME < took.time < until for took in trial.accepted):
-        return f"Start{where(trial.source.head('Start'))}"
+        return trial.source.head("Start")
     for call, began in trial.received("append"):
         if began.server == server and call.entries and call.reply.success and saved < began.time < until:
             earlier = (c for c, b in trial.received("append") if b.server == server and b.time <= saved)
@@ -90,7 +74,7 @@ def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> 
                 return trial.handler("append")
     elections = (requests[0].sent for (candidate, _, _), requests in trial.elections.items() if candidate == server)
     has_stood = any(saved + MAX_START_TIME < sent.time < until for sent in elections)
-    return describe([pointers.election(trial)]) if has_stood else ""
+    return pointers.election(trial) if has_stood else None
 
 
 def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:
@@ -118,3 +102,44 @@ def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, 
     if any(c.entries and (c.previous or 0) < last for c in received):
         return None  # a leader has replaced that entry, or earlier ones
     return f"had applied index {last}", f"asked for votes with LastLogIndex {end}"
+
+
+@detects("field lost in a restart", CONTEXT, explains=(STALL,))
+def lost_in_restart(trial: TrialIndex) -> Iterator[Finding]:
+    """The recording shows that a persistent variable had another value after a restart than long before the crash."""
+    state = trial.state
+    if state is None:
+        return
+    for owner, changes in list(state.changes.items()):
+        old = owner._replace(incarnation=owner.incarnation - 1)
+        crash = trial.servers[owner.server].crashes.get(old.incarnation) if owner.part == "server" else None
+        if crash is None or not state.changes.get(old) or changes[0].time > state.end:
+            continue
+        for field in map(trial.field, ("term", "log", "vote", "base")):
+            first = next((c for c in reversed(changes) if c.is_initial and concerns(c, field)), None)
+            last = next(iter(state.last_changes(old, [field], crash)), None)
+            if first is None or last is None or last.time > crash - SAVING_TIME:
+                continue
+            before, after = (state.value(c.owner, field, state.position[c] + 1) for c in (last, first))
+            if before != after:
+                yield Finding(facts=list(_across_restart(trial, state, field, last, first, crash)))
+
+
+def _across_restart(
+    trial: TrialIndex, state: StateIndex[RaftCall], field: Variable, last: Change, first: Change, crash: float
+) -> Iterator[Fact]:
+    """A field's last change before a crash, the last save, and how the field got its first value afterwards."""
+    yield from state.facts([last, first])
+    if saved := state.last_save(last.owner, crash):
+        yield from state.save(saved, f"saved for the last time before {crash:.3f} s")
+        origin = state.recording.origins.get(saved.number)
+        if origin and origin.line and origin.time >= last.time:
+            # The saving function may read a copy, such as the encoded log: a field that only changes with this one.
+            steps = [step for step in state.steps if step.owner == last.owner]
+            read = [f for f in state.code.variables_in_function(origin.line) if f not in trial.variables.values()]
+            copies = [other for other in read if all(step.of(field) for step in steps if step.of(other))]
+            changes = (c for c in state.last_changes(last.owner, copies, crash) if not c.is_initial)
+            yield from state.facts(islice(changes, 1))
+    if first.old is ABSENT:  # nothing has replaced the constructor's value
+        made = max(change.time for change in state.changes[first.owner] if change.is_initial) + MAKING_TIME
+        yield from islice(state.unchanged(first.owner, field, first.time, made), 1)

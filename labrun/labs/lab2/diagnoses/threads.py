@@ -1,4 +1,4 @@
-"""Diagnoses about locks, and about threads that wait for a Call."""
+"""Diagnoses about a Raft's threads that wait: in a handler, or for a Call."""
 
 from __future__ import annotations
 
@@ -6,62 +6,39 @@ import bisect
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of as at
-from labrun.labs.lab2.diagnoses.common import GUESS, REACTION_TIME
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.diagnoses import pointers
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME
 from labrun.labs.lab2.diagnoses.leaders import intervals
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labrun.labs.lab2.model.trial_index import TrialIndex
+from labwatch.detectors.locks import SLOW_HANDLER, slow_requests
+from labwatch.findings.finding import CONTEXT, SYMPTOM, TIMING, Finding, detects
 
-SLOW_HANDLER = 0.1  # s; a handler has nothing to wait for
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
-def call_with_lock_held(trial: TrialIndex) -> Iterator[str]:
-    """A line of the solution called another server inside `with lock`, or between acquire and release."""
-    if call := trial.evidence.call:
-        yield (
-            f"server {call.server} calls {call.method} at {call.line}, in {call.line.function}, while it holds "
-            f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long"
-        )
-
-
-def lock_taken_twice(trial: TrialIndex) -> Iterator[str]:
-    """A thread waits for a lock in the body of a `with` of the same lock."""
-    for own in trial.evidence.self_deadlocks:
-        yield (
-            f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: "
-            f"{own.held_at.function} took it, and is at {own.held_at}"
-        )
-
-
-def _slow_requests(trial: TrialIndex) -> list[tuple[RaftCall, float]]:
-    """The requests whose handler needed long, and when it began (s)."""
-    received = ((call, began.time) for call, began in trial.received(*HANDLERS))
-    return [(call, began) for call, began in received if (call.handled or trial.end) - began > SLOW_HANDLER]
-
-
-def slow_handlers(trial: TrialIndex) -> Iterator[str]:
-    """At least a fifth of all requests occupied their handler for long."""
-    slow, requests = _slow_requests(trial), len(trial.received(*HANDLERS))
+@detects("slow handlers", SYMPTOM)
+def slow_handlers(trial: TrialIndex) -> Iterator[Finding]:
+    """At least a fifth of all requests occupied their handler for long, although it has nothing to wait for."""
+    slow, requests = slow_requests(trial), len(trial.received(*HANDLERS, "other"))
     if len(slow) < 5 or 5 * len(slow) < requests:
         return
-    call, began = slow[0]
-    duration = f"took {call.handled - began:.1f} s" if call.handled else "never returned"
-    lines = trial.places.pauses_in_with()
-    question = next((f"{GUESS}: does a thread wait while it holds the lock, such as at {line}?" for line in lines), "")
-    yield (
+    call, line = slow[0], next(trial.places.pauses_in_with(), None)
+    duration = f"took {call.ended.time - call.began.time:.1f} s" if call.began and call.ended else "never returned"
+    yield Finding(
         f"{len(slow)} of {requests} RPC handlers took longer than {SLOW_HANDLER} s: {call.sent.request.method} at "
-        f"server {call.sent.to}, from {began:.3f} s on, {duration}{question}"
+        f"server {call.sent.to}, from {time_of(call.began)} on, {duration}",
+        f"does a thread wait while it holds the lock{f', such as at {line}' if line else ''}?",
     )
 
 
-def delay_messages(trial: TrialIndex) -> bool:
-    """Whether messages may have been late because threads waited for a lock or a Call.
-
-    Then the times between messages do not show which timeouts the solution has.
-    """
-    return bool(_slow_requests(trial) or _queued_calls(trial) or _silences(trial))
+@detects("delayed Calls", CONTEXT, explains=(TIMING,))
+def delayed_calls(trial: TrialIndex) -> Iterator[Finding]:
+    """Threads may have waited for a Call, so the times between messages do not show which timeouts the solution has."""
+    if _queued_calls(trial) or _silences(trial):
+        yield Finding()
 
 
 def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
@@ -76,7 +53,9 @@ def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
         calls = [call for call in trial.calls.values() if call.sent.server == server and call.kind in HANDLERS]
         returned = sorted((call.returned, call.sent.number, call) for call in calls if call.returned)
         last: dict[tuple[str, int | None], float] = {}  # by kind and term: when the last one was sent, s
-        for call in calls if returned else ():
+        if not returned:
+            continue
+        for call in calls:
             time = call.sent.time
             if time - last.get((call.kind, call.term), time) > REACTION_TIME:
                 pauses += 1
@@ -88,36 +67,41 @@ def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
     return found if 3 * len(found) >= pauses else []
 
 
-def calls_wait_for_calls(trial: TrialIndex) -> Iterator[str]:
+@detects("waits for a Call", SYMPTOM)
+def calls_wait_for_calls(trial: TrialIndex) -> Iterator[Finding]:
     """A Call was sent only when another one had returned."""
     for first, second in _queued_calls(trial):
         server = first.sent.server
         observed = (
-            f"its Call to server {first.sent.to} took from {at(first.sent)} to {at(second.sent)}, and it called server "
-            f"{second.sent.to} only then"
+            f"its Call to server {first.sent.to} took from {time_of(first.sent)} to {time_of(second.sent)}, and it "
+            f"called server {second.sent.to} only then"
         )
         if pools := trial.source.reads("submit"):
-            yield (
+            yield Finding(
                 f"all workers of server {server}'s thread pool waited in Calls: {observed}. A Call to an unreachable "
                 f"server can take 7 s: give each Call a thread of its own, or the pool more workers ({pools[0]})"
             )
         else:
-            yield (
-                f"server {server} calls one peer after another: {observed}; use one thread for each Call{GUESS}: see "
-                f"{trial.call_site(first.kind)}"
+            yield Finding(
+                f"server {server} calls one peer after another: {observed}; use one thread for each Call",
+                places=pointers.way_to_call(trial, first.kind),
             )
 
 
-def silent_during_a_call(trial: TrialIndex) -> Iterator[str]:
+@detects("waits for a Call", SYMPTOM)
+def silent_during_a_call(trial: TrialIndex) -> Iterator[Finding]:
     """A leader sent a follower nothing for long enough to cause an election, while its last Call was under way.
 
     A leader that has sent heartbeats during such a Call was only slow, so this diagnosis does not apply.
     """
-    for call, follower, until in _silences(trial) if not _sends_during_calls(trial) else ():
-        yield (
+    if _sends_during_calls(trial):
+        return
+    for call, follower, until in _silences(trial):
+        yield Finding(
             f"server {call.sent.server}, leader of term {call.term}, sent server {follower} nothing from "
-            f"{call.sent.time:.3f} s to {until:.3f} s, while its Call to server {call.sent.to} had not "
-            f"returned{GUESS}: does each Call have a thread of its own? See {trial.call_site('append')}"
+            f"{call.sent.time:.3f} s to {until:.3f} s, while its Call to server {call.sent.to} had not returned",
+            "does each Call have a thread of its own?",
+            places=[trial.call_site("append")],
         )
 
 

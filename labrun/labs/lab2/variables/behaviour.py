@@ -9,19 +9,20 @@ from collections import Counter, defaultdict
 from collections.abc import Container, Iterator
 
 from labrun.labs.lab2.apply_messages import puts_in
+from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.variables import Behaviour, Name
-from labwatch.facts.state_index import StateIndex, Step, is_opaque, variable_of
+from labwatch.findings.state_index import StateIndex, Step, is_opaque, variable_of
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Key, Object, Opaque
 
 
-def observe(state: StateIndex) -> Behaviour:
+def observe(state: StateIndex[RaftCall], elections: Container[tuple[int, int, int]]) -> Behaviour:
     scores: dict[Name, Counter[Variable]] = defaultdict(Counter)
     putting = {(put.origin.ident, put.index) for put in puts_in(state.recording)}
     for step in state.steps:
         for change in step.changes:
-            for name, fits in _evidence(step, change, state.trial.elections):
+            for name, fits in _evidence(step, change, elections):
                 scores[name][variable_of(change)] += 1 if fits else -1
             if type(change.new) is int and len(change.path) == len(variable_of(change)):
                 scores["applied"][variable_of(change)] += 1 if (change.origin.ident, change.new) in putting else -1
@@ -30,7 +31,9 @@ def observe(state: StateIndex) -> Behaviour:
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 
-def _evidence(step: Step, change: Change, elections: Container[tuple[int, int, int]]) -> Iterator[tuple[Name, bool]]:
+def _evidence(
+    step: Step[RaftCall], change: Change, elections: Container[tuple[int, int, int]]
+) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
     request, answered, new = step.handling, step.answered, change.new
     grows = change.start is not None and len(new) > len(change.old)

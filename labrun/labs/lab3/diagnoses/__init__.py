@@ -1,1 +1,74 @@
-"""The diagnoses of a key/value service. `order` lists them."""
+"""The detectors of lab 3, with causes before their effects (labwatch.findings).
+
+No service can work on a faulty Raft. So a wrong step of the Raft comes first, and the service is not blamed for it.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterator
+from dataclasses import replace
+
+from labrun.labs.lab2 import diagnoses as raft
+from labrun.labs.lab2.diagnoses import elections, progress
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab3.diagnoses import operations, service_progress, service_results
+from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
+from labwatch import detectors as general
+from labwatch.detectors import circumstances, locks
+from labwatch.findings.finding import Detector, Finding, only_if
+
+
+def of_raft(*detectors: Detector[TrialIndex]) -> list[Detector[ServiceTrial]]:
+    """Return detectors whose findings say that they are about the Raft."""
+
+    def label(detector: Detector[TrialIndex], trial: ServiceTrial) -> Iterator[Finding]:
+        for found in detector.find(trial):
+            yield replace(found, observation=f"in the Raft: {found.observation}") if found.observation else found
+
+    return [Detector(functools.partial(label, d), d.kind, d.family, d.explains) for d in detectors]
+
+
+def of_service(*detectors: Detector[ServiceIndex]) -> list[Detector[ServiceTrial]]:
+    """Return detectors that look at the operations of a trial."""
+
+    def look(detector: Detector[ServiceIndex], trial: ServiceTrial) -> Iterator[Finding]:
+        return detector(trial.service)
+
+    return [Detector(functools.partial(look, d), d.kind, d.family, d.explains) for d in detectors]
+
+
+def hangs(trial: ServiceTrial) -> bool:
+    return bool(service_progress.hanging(trial.service))
+
+
+DETECTORS: list[Detector[ServiceTrial]] = [
+    *general.WITHOUT_JOURNAL,
+    *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
+    circumstances.incomplete_journal,
+    *general.PITFALLS,
+    *general.DEFECTS,
+    locks.call_with_lock_held,
+    *of_service(service_results.changed_command),
+    *of_raft(*raft.MISTAKES),
+    *of_service(
+        service_results.answered_in_minority,
+        service_progress.saved_data_grows,
+        service_progress.source_waits_with_lock,
+    ),
+    *only_if(lambda trial: trial.evidence.is_hang, locks.wait_with_lock_held),
+    *of_service(
+        service_progress.slow_step,
+        service_progress.service_stopped_reading,
+        service_progress.handler_waits,
+        service_progress.clerk_retries_in_vain,
+        service_results.clerk_sent_nothing,
+        service_results.contradicted_get,
+        service_results.write_returned_early,
+    ),
+    *general.DISTORTIONS,
+    *only_if(hangs, *of_raft(*raft.SYMPTOMS, elections.no_lasting_leader)),
+    progress.untrimmed_log,
+    *of_service(operations.failed_operation),
+    progress.stalled_stage,
+]

@@ -5,23 +5,24 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields
-from labrun.labs.lab2.diagnoses.pointers import see
 from labrun.labs.lab3.service_index import ServiceIndex, fields_of
+from labwatch.findings.finding import Finding
 
 KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
 
 
-def looks_repeated(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+def looks_repeated(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
     """Explain why a server may have taken a new operation for a repeated one."""
-    yield from _reused_identity(service, operation)
-    yield from _decreased_number(service, operation)
+    for found in itertools.chain(_reused_identity(service, operation), _decreased_number(service, operation)):
+        yield replace(found, kind="looks repeated")
 
 
-def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
     """A request of another operation was equal to one of this operation, apart from the kind, key and value.
 
     A clerk may send Gets without a new number. So Gets count only if the clerks usually number them.
@@ -31,7 +32,7 @@ def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[st
     if answer is None or not identity:
         return
     numbers_gets = _numbers_gets(service)
-    for call in service.evidence.calls:
+    for call in service.harness.clerk_calls:
         other = call.operation
         if other is operation or call.sent > answer.ended or _identity(call.args, other) != identity:
             continue
@@ -39,9 +40,11 @@ def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[st
         if "Get" in (other.kind, operation.kind) and not numbers_gets:
             continue
         if call.clerk != answer.clerk:
-            yield f"two clerks have the same id, so new operations look like repeated ones: {said}"
-        clerk = see([*service.clerk(other), *service.clerk(operation)])
-        yield f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}{clerk}"
+            yield Finding(f"two clerks have the same id, so new operations look like repeated ones: {said}")
+        yield Finding(
+            f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}",
+            places=[*service.clerk(other), *service.clerk(operation)],
+        )
 
 
 def _identity(request: bytes, operation: Operation) -> dict[str, Any]:
@@ -61,21 +64,21 @@ def _numbers_gets(service: ServiceIndex) -> bool:
     return 2 * (len(identities) - len(set(identities))) < sum(call.operation.kind == "Get" for call in firsts)
 
 
-def _decreased_number(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+def _decreased_number(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
     """The last request of an operation had a lower number than an earlier request of its clerk."""
     answer = service.answer(operation)
     if answer is None:
         return
     last = _identity(answer.args, operation)
-    earlier = [call for call in service.evidence.calls if call.clerk == answer.clerk and call.sent < answer.sent]
+    earlier = [call for call in service.harness.clerk_calls if call.clerk == answer.clerk and call.sent < answer.sent]
     for name in _counters(service, answer.method):
         for call in reversed(earlier):
             before, after = fields_of(call.args).get(name, 0), last.get(name, 0)  # 0 is not sent
             if call.method == answer.method and type(before) is type(after) is int and after < before:
-                yield (
+                yield Finding(
                     f"the clerk sent {name}={after} for {operation}, after {name}={before} at {call.sent:.3f} s, so "
-                    "the operation looks like a repeated one: a clerk must never decrease or reuse its number"
-                    f"{see(service.clerk(operation))}"
+                    "the operation looks like a repeated one: a clerk must never decrease or reuse its number",
+                    places=service.clerk(operation),
                 )
 
 

@@ -3,26 +3,22 @@
 from __future__ import annotations
 
 import bisect
-import linecache
 import math
 import statistics
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labrpc.harness.threads import ThreadFacts
-from labrpc.harness.wording import describe_fields
-from labrpc.harness.wording import named_servers as named
-from labrpc.harness.wording import time_of as at
-from labrun.labs.lab2.diagnoses.common import GUESS, where
-from labrun.labs.lab2.diagnoses.pointers import see, way_to_call
-from labrun.labs.lab2.model.trial_index import TrialIndex
+from labrpc.harness.wording import describe_fields, named_servers, time_of
+from labrun.labs.lab2.diagnoses.pointers import way_to_call
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
+from labwatch.detectors.locks import line_of
+from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import code_patterns
 from labwatch.source.lines import Line, describe
 
-BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 LONG = 3.0  # s that an operation does not need while all servers are connected
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
 
@@ -33,50 +29,26 @@ SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for a
 def hanging(service: ServiceIndex) -> list[Operation]:
     """The operations that had not returned for long when the test failed for that reason, the oldest first."""
     trial = service.trial
-    if trial.evidence.failure not in ("no return", "no progress"):
+    if not trial.evidence.is_hang:
         return []
     return [o for o in service.operations if o.returned == math.inf and o.called < trial.end - LONG]
 
 
-def waits_with_lock(service: ServiceIndex) -> Iterator[str]:
-    """A handler has not returned for long, and a thread of its server waits with a lock held."""
-    threads = service.trial.evidence.threads
-    calls = (service.calls(operation)[-1] for operation in hanging(service))
-    servers = {call.server for call in calls if call.ended == math.inf and call.sent < service.trial.end - LONG}
-    for holder in threads if servers else ():
-        if holder.holds and holder.server in (*servers, None) and holder.awaits is None and _is_blocked(holder):
-            other = next((t for t in threads if t.awaits and t.awaits.holder == holder.ident), None)
-            needs = f", and {other.name} needs that lock at {_line(service, other)}" if other else ""
-            yield (
-                f"{holder.name} waits at {_line(service, holder)} while it holds {holder.holds[0]}{needs}"
-                f"{GUESS}: do not wait "
-                "with the lock held"
-            )
-
-
-def _is_blocked(thread: ThreadFacts) -> bool:
-    """Whether a thread waits for another thread, or sleeps. On real threads, a stack does not show `sleep`."""
-    place = thread.stack[0]
-    return thread.call.endswith(BLOCKING_CALLS) or "sleep(" in linecache.getline(place.file, place.line)
-
-
-def _line(service: ServiceIndex, thread: ThreadFacts) -> Line:
-    place = thread.stack[0]
-    return service.evidence.source.line(place.file, place.line, place.function)
-
-
-def source_waits_with_lock(service: ServiceIndex) -> Iterator[str]:
+@detects("wait with a lock held", SYMPTOM)
+def source_waits_with_lock(service: ServiceIndex) -> Iterator[Finding]:
     """Operations hang or are slow, handlers answer late, and a line of the service waits with a lock held."""
-    late = any(call.ended - call.sent > SLOW_STEP for call in service.evidence.calls[-10 * service.trial.n :])
+    late = any(call.ended - call.sent > SLOW_STEP for call in service.harness.clerk_calls[-10 * service.trial.n :])
     if late and (hanging(service) or service.trial.evidence.failure == "too slow"):
-        for line, lock in code_patterns.waits_with_lock(service.evidence.source):
-            yield (
+        for line, lock in code_patterns.waits_with_lock(service.source):
+            yield Finding(
                 f"{line}, in {line.function}, waits while it holds {lock}, so no other thread can take that lock, for "
-                "example to execute operations: do not wait with the lock held"
+                "example to execute operations: do not wait with the lock held",
+                blamed=line,
             )
 
 
-def service_stopped_reading(service: ServiceIndex) -> Iterator[str]:
+@detects("applyCh not read", SYMPTOM)
+def service_stopped_reading(service: ServiceIndex) -> Iterator[Finding]:
     """An operation hangs, and a leader's Raft has put nothing more on applyCh, though it has committed more."""
     trial = service.trial
     leader = max(trial.leaderships(), key=lambda leader: leader.term, default=None)
@@ -87,22 +59,19 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[str]:
     announced = (c.sent.time for c in trial.calls_of("append") if c.sent.server == leader.server and c.commit > index)
     if not index or max(time, next(announced, trial.end)) > trial.end - LONG:
         return
-    for thread in trial.evidence.threads:
-        if thread.server == leader.server and thread.call.endswith("Channel.put"):
-            yield (
-                f"server {leader.server} has committed entry {leader.commit}, but its service has not read applyCh "
-                f"since {time:.3f} s, when entry {index} was due{_ask_for_reader(service)}"
-            )
+    if any(thread.server == leader.server and thread.call.endswith("Channel.put") for thread in trial.evidence.threads):
+        said = (
+            f"server {leader.server} has committed entry {leader.commit}, but its service has not read applyCh since "
+            f"{time:.3f} s, when entry {index} was due"
+        )
+        reader = service.places.applying()
+        if reader and (unused := service.places.unused_before(reader[0])):
+            yield Finding(f"{said}: no line calls or starts {describe([unused])}")
+        yield Finding(said, "where does the thread that reads it wait, or has it ended?", places=reader)
 
 
-def _ask_for_reader(service: ServiceIndex) -> str:
-    reader = service.places.applying()
-    if reader and (unused := service.places.unused_before(reader[0])):
-        return f": no line calls or starts {describe([unused])}"
-    return f"{GUESS}: where does the thread that reads it wait, or has it ended?{see(reader, ' See')}"
-
-
-def handler_waits(service: ServiceIndex) -> Iterator[str]:
+@detects("handler waits", SYMPTOM)
+def handler_waits(service: ServiceIndex) -> Iterator[Finding]:
     """A handler has passed an operation to Start, and has not returned for long."""
     trial = service.trial
     for operation in hanging(service):
@@ -113,12 +82,13 @@ def handler_waits(service: ServiceIndex) -> Iterator[str]:
         entry, line = entries[-1], _waiting_line(service, call)
         said = f"a handler of server {call.server} has waited{f' at {line}' if line else ''} for {operation}"
         if applied := entry.applied.get(call.server):
-            yield (
-                f"{said}, though its entry {entry.index} came out of applyCh at {at(applied)}{GUESS}: is the handler "
-                "woken, also for a repeated operation, or if the entry is applied before the handler begins to wait?"
+            yield Finding(
+                f"{said}, though its entry {entry.index} came out of applyCh at {time_of(applied)}",
+                "is the handler woken, also for a repeated operation, or if the entry is applied before the handler "
+                "begins to wait?",
             )
         elif over := _end_of_term(trial, entry):
-            yield (
+            yield Finding(
                 f"{said}, entry {entry.index} of term {entry.took.term}. That term has been over for the server since "
                 f"{over:.3f} s: let a handler give up when the term changes, or after a timeout"
             )
@@ -129,9 +99,8 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
     method = call.method.rpartition(".")[2]
     threads = (thread for thread in service.trial.evidence.threads if thread.server in (call.server, None))
     handlers = (thread for thread in threads if thread.stack[-1].function.rpartition(".")[2] == method)
-    lines = {
-        _line(service, thread) for thread in handlers if not thread.call.endswith("Call")
-    }  # a clerk has a Get, too
+    of_server = (thread for thread in handlers if not thread.call.endswith("Call"))  # a clerk has a Get, too
+    lines = {line_of(service.trial, thread) for thread in of_server}
     return lines.pop() if len(lines) == 1 else None
 
 
@@ -143,7 +112,8 @@ def _end_of_term(trial: TrialIndex, entry: Entry) -> float | None:
     return min([*times, *(call.returned for call in replies if call.returned)], default=None)
 
 
-def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[str]:
+@detects("clerk retries in vain", SYMPTOM)
+def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[Finding]:
     """A clerk still repeats an operation, though one server has led for long."""
     trial = service.trial
     since = trial.end - LONG
@@ -156,38 +126,43 @@ def clerk_retries_in_vain(service: ServiceIndex) -> Iterator[str]:
         answered = [call for call in calls if call.server == leader and call.reply is not None]
         if len(calls) > 2 * trial.n and all(call.server != leader for call in calls):
             clerk = service.clerk(operation)
-            yield (
+            yield Finding(
                 f"in the last {LONG:g} s, the clerk sent all {len(calls)} requests for {operation} to "
-                f"{named({call.server for call in calls})}, while server {leader} led{GUESS}: does it try every server?"
-                f"{see([*clerk, *(helper for line in clerk for helper in service.places.helpers(line))], ' See')}"
+                f"{named_servers({call.server for call in calls})}, while server {leader} led",
+                "does it try every server?",
+                places=[*clerk, *(helper for line in clerk for helper in service.places.helpers(line))],
             )
         if not answered or not service.shows_operations():
             continue
         yield from _explain_answer(service, operation, answered[-1])
 
 
-def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall) -> Iterator[str]:
+def _explain_answer(service: ServiceIndex, operation: Operation, call: ClerkCall) -> Iterator[Finding]:
     """Explain a reply of the leader after which the clerk tried again."""
     reply = describe_fields(fields_of(call.reply))
     said = f"the clerk still repeats {operation}. The leader, server {call.server}, last replied with {reply}"
     entries = [entry for entry in service.applied_entries(operation) if call.server in entry.applied]
     if entries and entries[0].applied[call.server].time < call.sent:
-        clerk = see(service.clerk(operation), " See")
-        clerk, server = clerk and f"{clerk}.", see([*service.handler(operation), *service.places.applying()], " See")
-        yield (
+        yield Finding(
             f"{said}. Entry {entries[0].index} with this operation had come out of its applyCh at "
-            f"{at(entries[0].applied[call.server])}{GUESS}. If that reply is right, does the clerk accept it?{clerk} "
-            f"If it is wrong, is the waiting handler told of the entry, also for a repeated operation?{server}"
+            f"{time_of(entries[0].applied[call.server])}",
+            "if that reply is right, does the clerk accept it? If it is wrong, is the waiting handler told of the "
+            "entry, also for a repeated operation?",
+            places=[*service.clerk(operation), *service.handler(operation), *service.places.applying()],
         )
     elif not service.has_started_during(call):
-        both = see([*service.handler(operation), *service.clerk(operation)], " See")
-        yield f"{said}, without passing it to Start{GUESS}: is that reply right, and does the clerk accept it?{both}"
+        yield Finding(
+            f"{said}, without passing it to Start",
+            "is that reply right, and does the clerk accept it?",
+            places=[*service.handler(operation), *service.clerk(operation)],
+        )
 
 
 # --- the speed test ---
 
 
-def slow_step(service: ServiceIndex) -> Iterator[str]:
+@detects("slow step", SYMPTOM)
+def slow_step(service: ServiceIndex) -> Iterator[Finding]:
     """The speed test failed, and most operations lose much time at the same step."""
     if service.trial.evidence.failure != "too slow":
         return
@@ -210,26 +185,34 @@ def slow_step(service: ServiceIndex) -> Iterator[str]:
     if not steps or not trial.counts_from_one():
         return
     delays = [statistics.median(times[i + 1] - times[i] for times in steps) for i in range(len(steps[0]) - 1)]
-    for delay, sentence in sorted(zip(delays, _slow_step_sentences(service), strict=True), reverse=True):
-        if delay > SLOW_STEP and sentence:
-            yield sentence.replace("{}", f"{1000 * delay:.0f} ms", 1)
+    for step, delay in sorted(enumerate(delays), key=lambda pair: -pair[1]):
+        if delay > SLOW_STEP and (found := _describe_step(service, step, f"{1000 * delay:.0f} ms")):
+            yield found
 
 
-def _slow_step_sentences(service: ServiceIndex) -> Sequence[str]:
-    """A sentence for each step of an operation, with {} for its duration; "" if a delay has no clear cause."""
-    start = f"Start{where(service.trial.source.head('Start'))}"
-    waking = see([*service.places.readers("Start")[:1], *service.places.applying()])
-    return (
-        "a clerk usually needs {} until it asks the leader: does it begin with the server that answered last, at once?",
-        "",  # until Start returns
-        f"the leader usually sends an entry only {{}} after {start} has returned: Start waits for the next heartbeat. "
-        f"Send entries at once{GUESS}; see {way_to_call(service.trial, 'append')}",
-        "",  # until a majority has the entry
-        "the leader's Raft usually puts an entry on applyCh only {} after a majority has it: commit when the reply "
-        "arrives, and wake the thread that applies, instead of polling",
-        "a handler usually answers only {} after its entry has come out of applyCh: wake it with a Condition, an Event "
-        f"or a queue, instead of polling{waking}",
-    )
+def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | None:
+    """Describe the delay in a step. The time in Start (1) and the time until a majority (3) have no clear cause."""
+    trial = service.trial
+    return {
+        0: Finding(
+            f"a clerk usually needs {delay} until it asks the leader",
+            "does it begin with the server that answered last, at once?",
+        ),
+        2: Finding(
+            f"the leader usually sends an entry only {delay} after Start has returned",
+            "does Start wait for the next heartbeat, instead of sending at once?",
+            places=[trial.source.head("Start"), *way_to_call(trial, "append")],
+        ),
+        4: Finding(
+            f"the leader's Raft usually puts an entry on applyCh only {delay} after a majority has it: commit when the "
+            "reply arrives, and wake the thread that applies, instead of polling"
+        ),
+        5: Finding(
+            f"a handler usually answers only {delay} after its entry has come out of applyCh: wake it with a "
+            "Condition, an Event or a queue, instead of polling",
+            places=[*service.places.readers("Start")[:1], *service.places.applying()],
+        ),
+    }.get(step)
 
 
 def _majority_times(trial: TrialIndex) -> dict[int, float]:
@@ -247,7 +230,8 @@ def _majority_times(trial: TrialIndex) -> dict[int, float]:
 # --- snapshots ---
 
 
-def saved_data_grows(service: ServiceIndex) -> Iterator[str]:
+@detects("saved data grows", SYMPTOM)
+def saved_data_grows(service: ServiceIndex) -> Iterator[Finding]:
     """The test failed because the largest log or snapshot is too large."""
     trial = service.trial
     last = {server: known.saves[-1] for server, known in trial.servers.items() if known.saves}
@@ -256,32 +240,35 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[str]:
     if last and trial.evidence.failure == "snapshot too large":
         server = max(last, key=lambda server: last[server].snapshot)
         made = trial.servers[server].made_snapshots
-        if made and service.evidence.maxraftstate < 0:
-            yield (
-                f"the service of server {server} called Snapshot at {at(made[0])}: -1 means no snapshots at all"
-                f"{see(service.places.trimming())}"
+        if made and service.harness.maxraftstate < 0:
+            yield Finding(
+                f"the service of server {server} called Snapshot at {time_of(made[0])}: -1 means no snapshots at all",
+                places=service.places.trimming(),
             )
         elif made and made[-1].size > 2 * made[0].size:
-            yield (
-                f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes{GUESS}: does the "
-                "service keep something for each operation? The last operation of each clerk is enough"
+            yield Finding(
+                f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes",
+                "does the service keep something for each operation? The last operation of each clerk is enough",
             )
 
 
-def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[str]:
-    known, limit = service.trial.servers[server], service.evidence.maxraftstate
+def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
+    known, limit = service.trial.servers[server], service.harness.maxraftstate
     full = next((saved for saved in reversed(known.saves) if saved.state <= limit), known.saves[0])
     made = [snapshot for snapshot in known.made_snapshots if snapshot.number > full.number]
     applied = [index for of_incarnation in known.applied.values() for time, index in of_incarnation if time > full.time]
-    said = f"the state of server {server} grew from {full.state} bytes at {at(full)} to {known.saves[-1].state} bytes"
+    said = (
+        f"the state of server {server} grew from {full.state} bytes at {time_of(full)} to {known.saves[-1].state} bytes"
+    )
     if not made and len(applied) > 10:
-        yield (
-            f"{said}, and its service did not call Snapshot for {len(applied)} applied entries{GUESS}: does every "
-            "server compare RaftStateSize() with maxraftstate after each "
-            f"entry?{see(service.places.trimming(), ' See')}"
+        yield Finding(
+            f"{said}, and its service did not call Snapshot for {len(applied)} applied entries",
+            "does every server compare RaftStateSize() with maxraftstate after each entry?",
+            places=service.places.trimming(),
         )
     elif made and made[-1].index in applied[-10:] and made[-1].number < known.saves[-1].number:
-        yield (
-            f"{said}, though its service passed a snapshot up to index {made[-1].index} at {at(made[-1])}{GUESS}: does "
-            f"Snapshot{where(service.trial.source.head('Snapshot'))} discard the log up to its index, and save?"
+        yield Finding(
+            f"{said}, though its service passed a snapshot up to index {made[-1].index} at {time_of(made[-1])}",
+            "does Snapshot discard the log up to its index, and save?",
+            places=[service.trial.source.head("Snapshot")],
         )

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
-from labrpc.harness.wording import describe_fields, short_repr
-from labrpc.harness.wording import time_of as at
-from labrun.labs.lab2.diagnoses.common import GUESS
-from labrun.labs.lab2.diagnoses.pointers import see
+from labrpc.harness.wording import describe_fields, short_repr, time_of
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.source.lines import Line
 
 
-def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
+@detects("answers in a minority", SYMPTOM)
+def answered_in_minority(service: ServiceIndex) -> Iterator[Finding]:
     """The test failed because an operation returned whose clerk could reach only servers without a majority."""
     if service.trial.evidence.failure != "served by a minority":
         return
@@ -31,66 +31,71 @@ def answered_in_minority(service: ServiceIndex) -> Iterator[str]:
             advice = "answer only when the operation has come out of applyCh"
             if operation.kind == "Get" and not service.entries(operation):
                 advice = "a leader that is cut off has old data, so let Gets pass through the log, too"
-            advice += see(service.handler(operation))
-            if operation.kind == "Get" and service.entries(operation):
-                advice += see(service.clerk(operation), ". If the server needs a new number for each Get, see also")
-            yield f"server {answer.server} had no majority, and answered {operation}: {advice}"
+            said = f"server {answer.server} had no majority, and answered {operation}: {advice}"
+            yield Finding(said, places=[*service.handler(operation), *service.clerk(operation)])
 
 
-def clerk_sent_nothing(service: ServiceIndex) -> Iterator[str]:
+@detects("clerk sent nothing", SYMPTOM)
+def clerk_sent_nothing(service: ServiceIndex) -> Iterator[Finding]:
     """A write or a wrong Get returned, and no clerk had sent any request in the meantime."""
-    calls = service.evidence.calls
-    contradiction = first_contradiction(service.evidence.history)
+    calls = service.harness.clerk_calls
+    contradiction = first_contradiction(service.harness.history)
     if contradiction is None or not 0 < len(calls) < MAX_CLERK_CALLS:
         return
     for operation in (contradiction.write, contradiction.get):
         is_silent = not any(operation.called <= call.sent <= operation.returned for call in calls)
         if is_silent and not service.calls(operation) and operation.returned < math.inf:
-            yield f"{operation} returned, but its clerk had sent no request{see(service.clerk(operation))}"
+            yield Finding(
+                f"{operation} returned, but its clerk had sent no request",
+                places=service.clerk(operation),
+            )
 
 
-def changed_command(service: ServiceIndex) -> Iterator[str]:
-    """A command came out of applyCh with other contents than Start had received, after its leader had applied it."""
+@detects("changes a command", DEFECT, explains=(WRONG_STEP, SYMPTOM))
+def changed_command(service: ServiceIndex) -> Iterator[Finding]:
+    """A command came out of applyCh with other contents than Start had received, after its leader had applied it.
+
+    In this way, a service makes a correct Raft break a rule.
+    """
     started = {repr(took.command) for took in service.trial.accepted}
     for entry in service.log.values():
         before, first = entry.took.command, entry.applied.get(entry.took.server)
-        for applied in entry.applied.values() if first and repr(first.command) == repr(before) else ():
-            fields = [getattr(command, "fields", None) for command in (before, applied.command)]
-            if (
-                first
-                and applied.number > first.number
-                and repr(applied.command) not in started
-                and fields[0] != fields[1]
-            ):
-                yield (
+        if first is None or repr(first.command) != repr(before):
+            continue
+        for applied in entry.applied.values():
+            differs = getattr(before, "fields", None) != getattr(applied.command, "fields", None)
+            if applied.number > first.number and repr(applied.command) not in started and differs:
+                yield Finding(
                     f"entry {entry.index} was {short_repr(before)} when server {first.server} applied it, and "
-                    f"{short_repr(applied.command)} at server {applied.server}{GUESS}: does the service change a "
-                    "command that has come out of applyCh? Raft's log contains the same object"
+                    f"{short_repr(applied.command)} at server {applied.server}",
+                    "does the service change a command that has come out of applyCh, which Raft's log also contains?",
+                    places=service.places.applying(),
                 )
 
 
-def contradicted_get(service: ServiceIndex) -> Iterator[str]:
+@detects("wrong result", SYMPTOM)
+def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     """A Get contradicts a Put or an Append. The Calls of their clerks and the log may say why."""
-    contradiction = first_contradiction(service.evidence.history)
+    contradiction = first_contradiction(service.harness.history)
     if contradiction is None:
         return
-    yield from changed_command(service)
-    explanations = (
-        _executed_twice,
-        _one_entry_executed_twice,
-        _write_not_committed,
-        _reused_number,
-        _get_answered_early,
-        _repeated_get_has_no_result,
-        _write_had_no_effect,
-    )
-    for explain in explanations if service.shows_operations() else ():
-        yield from explain(service, contradiction)
-    if str(contradiction) not in service.evidence.explanation:
-        yield str(contradiction)
+    explanations = {
+        _executed_twice: "executed twice",
+        _one_entry_executed_twice: "executed twice",
+        _write_not_committed: "answers early",
+        _reused_number: "looks repeated",
+        _get_answered_early: "answers early",
+        _repeated_get_has_no_result: "repeated Get has no result",
+        _write_had_no_effect: "write has no effect",
+    }
+    if service.shows_operations():
+        for explain, kind in explanations.items():
+            yield from (replace(found, kind=found.kind or kind) for found in explain(service, contradiction))
+    if not service.has_failed_with(contradiction):
+        yield Finding(str(contradiction))
 
 
-def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """The log contains a write twice, and a Get shows both, or shows the second after a Put replaced the first."""
     write = contradiction.write
     entries = service.applied_entries(write)
@@ -107,18 +112,20 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
     if changed and str(first.took.command) != str(last.took.command):
         names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
         before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
-        clerk = see(service.clerk(write))
-        yield f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number{clerk}"
+        said_of_clerk = f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
+        yield Finding(said_of_clerk, kind="repeats with another number", places=service.clerk(write))
     answer = service.answer(contradiction.get)
     for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
         for restored in _restored_snapshots(service, server, range(first.index, last.index)):
-            yield (
-                f"{said}, and in between, {restored}{GUESS}. Do servers recognise a repeated operation, and do they "
-                f"restore the table for that from the snapshot?{see(_executing_and_decoding(service), ' See')}"
+            yield Finding(
+                f"{said}, and in between, {restored}",
+                "do servers recognise a repeated operation, and do they restore the table for that from the snapshot?",
+                kind="executed again after a snapshot",
+                places=_executing_and_decoding(service),
             )
-    yield (
-        f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once"
-        f"{see(service.places.applying())}"
+    yield Finding(
+        f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once",
+        places=service.places.applying(),
     )
 
 
@@ -127,16 +134,16 @@ def _executing_and_decoding(service: ServiceIndex) -> list[Line]:
     return [*places.applying(), *places.readers("Encode")[:1], *places.readers("Decode")[:1]]
 
 
-def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """A Get shows a value twice that the log contains once, and that no earlier phase of the test has written."""
     write = contradiction.write
     entries = service.applied_entries(write)
     equal = [o for o in service.operations if (o.key, o.value) == (write.key, write.value) and o.kind != "Get"]
     if contradiction.kind != "repeated" or len(entries) != 1 or len(equal) != 1:
         return
-    yield (
-        f"{write} was executed twice, though only entry {entries[0].index} of the log contains it"
-        f"{see(service.places.applying())}"
+    yield Finding(
+        f"{write} was executed twice, though only entry {entries[0].index} of the log contains it",
+        places=service.places.applying(),
     )
 
 
@@ -146,30 +153,32 @@ def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> I
     received = {call.args.lastincludedindex for call, _ in service.trial.received("install") if call.sent.to == server}
     for snapshot in known.applied_snapshots:
         if snapshot.index in indices and snapshot.index in received:
-            yield f"server {server} received a snapshot from the leader (up to index {snapshot.index}, {at(snapshot)})"
+            when = f"up to index {snapshot.index}, {time_of(snapshot)}"
+            yield f"server {server} received a snapshot from the leader ({when})"
     for time in known.starts[1:]:
         index = max((snapshot.index for snapshot in known.snapshots if snapshot.time < time), default=0)
         if index in indices:
             yield f"server {server} restarted with a snapshot (up to index {index}, {time:.3f} s)"
 
 
-def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """A write returned although no server had applied it, and a later Get lacks its effect or shows it late."""
     write = contradiction.write if contradiction.kind == "reordered" else service.lost_write(contradiction)
     if write is not None and not _is_committed(service, write):
         yield from _explain_early_return(service, write)
 
 
-def write_returned_early(service: ServiceIndex) -> Iterator[str]:
+@detects("answers early", SYMPTOM)
+def write_returned_early(service: ServiceIndex) -> Iterator[Finding]:
     """The test found a wrong result on a key, and a write on that key returned before any server had applied it."""
-    for write in service.evidence.history if service.shows_operations() else ():
+    for write in service.harness.history if service.shows_operations() else ():
         is_finished = write.kind != "Get" and write.returned < math.inf
-        is_wrong = write.key in (service.evidence.wrong_key, service.evidence.unexpected_key)
+        is_wrong = write.key in service.wrong_keys
         if is_finished and is_wrong and not _is_committed(service, write):
             yield from _explain_early_return(service, write)
 
 
-def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[str]:
+def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[Finding]:
     yield from _clerk_gave_up(service, write)
     entries, answer = service.applied_entries(write), service.answer(write)
     said = f"{write} returned, but no applied entry contains it"
@@ -178,24 +187,20 @@ def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[s
     started = [entry for entry in service.entries(write) if answer and entry.took.server == answer.server]
     yield from looks_repeated(service, write)
     if answer and started:
-        when = _instead_of_waiting(service, started[-1], answer.ended)
-        yield f"{said}: server {answer.server} answered {when}{see(service.handler(write), ' See')}"
+        when, question = _instead_of_waiting(service, started[-1], answer.ended)
+        yield Finding(f"{said}: server {answer.server} answered {when}", question, places=service.handler(write))
     if answer and (others := service.unrecognised(write)):
-        yield (
+        yield Finding(
             f"{said}: while server {others[-1].took.server} had this request, it passed "
-            f"{short_repr(others[-1].took.command)} to Start, which lacks the operation's key or "
-            f"value{see(service.handler(write))}"
+            f"{short_repr(others[-1].took.command)} to Start, which lacks the operation's key or value",
+            places=service.handler(write),
         )
     if answer and not service.has_started_during(answer):
-        yield (
-            f"{said}: server {answer.server} answered without passing it to Start{GUESS}. Does the server confirm only "
-            "what it has executed, and does the clerk retry until "
-            f"then?{see([*service.handler(write), *service.clerk(write)], ' See')}"
+        yield Finding(
+            f"{said}: server {answer.server} answered without passing it to Start",
+            "does the server confirm only what it has executed, and does the clerk retry until then?",
+            places=[*service.handler(write), *service.clerk(write)],
         )
-
-
-def _followed_by(cause: str, sentence: str) -> str:
-    return f"{cause}.{sentence}" if sentence and not cause.endswith("?") else cause + sentence
 
 
 def _is_committed(service: ServiceIndex, operation: Operation) -> bool:
@@ -203,21 +208,21 @@ def _is_committed(service: ServiceIndex, operation: Operation) -> bool:
     return any(entry.committed <= operation.returned for entry in service.entries(operation))
 
 
-def _instead_of_waiting(service: ServiceIndex, entry: Entry, answered: float) -> str:
-    """End a sentence about a server that answered at a time (s) when it had not applied the entry."""
+def _instead_of_waiting(service: ServiceIndex, entry: Entry, answered: float) -> tuple[str, str]:
+    """End a sentence about a server that answered at a time (s) when it had not applied the entry, and ask why."""
     other = service.trial.put.get(entry.index, {}).get(entry.took.server)
     if other and other.time <= answered and not entry.applied:
         return (
-            f"after another command had come out of applyCh at index {entry.index}, which Start had returned{GUESS}. "
-            "Does the handler check that the applied operation is its own?"
+            f"after another command had come out of applyCh at index {entry.index}, which Start had returned",
+            "does the handler check that the applied operation is its own?",
         )
     return (
-        f"at {answered:.3f} s, before it had applied entry {entry.index}{GUESS}. Does the handler wait until its own "
-        "operation comes out of applyCh, and report an error if it gives up?"
+        f"at {answered:.3f} s, before it had applied entry {entry.index}",
+        "does the handler wait until its own operation comes out of applyCh, and report an error if it gives up?",
     )
 
 
-def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]:
+def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
     """An operation returned after no reply, after a reply like those that clerks retry, or after an unusual one."""
     answer = service.answer(operation)
     if answer is None:
@@ -225,9 +230,11 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
     said = f"{operation} returned, but no applied entry contains it"
     if service.applied_entries(operation):
         said = f"{operation} returned without a confirmation"
-    question = f"does the clerk retry until a server confirms the operation?{see(service.clerk(operation), ' See')}"
+    question = "does the clerk retry until a server confirms the operation?"
+    places = service.clerk(operation)
     if answer.reply is None:
-        yield f"{said}, and its last Call, to server {answer.server}, returned False{GUESS}: {question}"
+        said += f", and its last Call, to server {answer.server}, returned False"
+        yield Finding(said, question, kind="clerk gives up", places=places)
         return
     status = _status(answer.reply, operation)
     confirmations, refusals = [], []
@@ -241,11 +248,11 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[str]
     if status == max(confirmations[-100:], key=confirmations.count, default=None):
         return  # the usual confirmation
     if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
-        cause = (
-            f"{said}, and the last reply, from server {answer.server}, had {describe_fields(status)}{GUESS}: {question}"
-        )
-        unusual = f" Does the server fill in its reply?{see(service.handler(operation), ' See')}"
-        yield _followed_by(cause, "" if status else unusual)
+        said += f", and the last reply, from server {answer.server}, had {describe_fields(status)}"
+        if not status:
+            question += " Does the server fill in its reply?"
+            places += service.handler(operation)
+        yield Finding(said, question, kind="clerk gives up", places=places)
 
 
 def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
@@ -254,13 +261,13 @@ def _status(reply: bytes | None, operation: Operation) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if type(value) in (str, bool) or "err" in name.lower()}
 
 
-def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _reused_number(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """The lost write or the wrong Get looked like a repetition of another operation."""
     for operation in filter(None, (service.lost_write(contradiction), contradiction.get)):
         yield from looks_repeated(service, operation)
 
 
-def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """A server answered the wrong Get before it had applied this Get, or the write whose effect it lacks."""
     get, write = contradiction.get, service.lost_write(contradiction)
     answer = service.answer(get)
@@ -271,20 +278,21 @@ def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> 
     if any(entry.index <= reached for entry in service.applied_entries(get)):
         return
     if started := [entry for entry in service.entries(get) if entry.took.server == server]:
-        when = _instead_of_waiting(service, started[-1], answer.ended)
-        both = see([*service.handler(get), *service.clerk(get)], " See")
-        yield f"{get} is wrong, and server {server} answered it {when}{both}"
+        when, question = _instead_of_waiting(service, started[-1], answer.ended)
+        places = [*service.handler(get), *service.clerk(get)]
+        yield Finding(f"{get} is wrong, and server {server} answered it {when}", question, places=places)
     entries = service.applied_entries(write) if write else []
     has_gets = any(o.kind == "Get" for entry in service.log.values() for o in entry.operations)
     if entries and not has_gets and _last_applied(service, server, answer.sent) < entries[0].index:
-        yield (
+        yield Finding(
             f"{get} lacks the effect of {write}: server {server} answered it before it had applied entry "
-            f"{entries[0].index}. Gets do not pass through the log, so a leader that is cut off or new has old data"
-            f"{see(service.handler(get))}"
+            f"{entries[0].index}. Gets do not pass through the log, so a leader that is cut off or new has old data",
+            kind="reads without the log",
+            places=service.handler(get),
         )
 
 
-def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """A Get that its clerk had to repeat returned nothing, though its server had shown the missing value before."""
     get, write, kind = contradiction
     entries, answer = service.applied_entries(get), service.answer(get)
@@ -293,10 +301,11 @@ def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradict
     if any(_restored_snapshots(service, answer.server, range(entries[-1].index + 1))):
         return  # the server may have lost its data there
     if answer.server in _servers_that_showed(service, write):
-        yield (
+        yield Finding(
             f"{get} lacks the value of {write}. The clerk had sent this Get again after its entry {entries[0].index} "
-            f"was applied{GUESS}: does a server also return the value for a repeated Get?"
-            f"{see([*service.handler(get), *service.places.applying()], ' See')}"
+            "was applied",
+            "does a server also return the value for a repeated Get?",
+            places=[*service.handler(get), *service.places.applying()],
         )
 
 
@@ -309,7 +318,7 @@ def _last_applied(service: ServiceIndex, server: int, time: float) -> int:
     return max(indices, default=0)
 
 
-def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) -> Iterator[str]:
+def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """The log contains a write, and the server that answered a later Get does not show its effect."""
     write, answer = service.lost_write(contradiction), service.answer(contradiction.get)
     entries = service.applied_entries(write) if write else []
@@ -320,25 +329,30 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
     reached = _last_applied(service, server, answer.ended)
     by_server = _servers_that_showed(service, write)
     if (applied := entry.applied.get(server)) and answer.sent < applied.time and server not in by_server:
-        yield (
-            f"{said}, and server {server} applied that entry only while it handled the Get{GUESS}. Does the handler "
-            "wait until its own operation comes out of applyCh, and read the value only then? Does every server "
-            f"execute it?{see([*service.handler(contradiction.get), *service.places.applying()], ' See')}"
+        yield Finding(
+            f"{said}, and server {server} applied that entry only while it handled the Get",
+            "does the handler wait until its own operation comes out of applyCh, and read the value only then? Does "
+            "every server execute it?",
+            places=[*service.handler(contradiction.get), *service.places.applying()],
         )
     restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
     if restored:
         executes = "" if server in by_server or server not in entry.applied else f"did server {server} execute it, "
-        yield (
-            f"{said}, and {restored}{GUESS}: {executes}does the snapshot contain all data up to its index, and does "
-            f"the server restore it?{see(service.places.restoring(), ' See')}"
+        yield Finding(
+            f"{said}, and {restored}",
+            f"{executes}does the snapshot contain all data up to its index, and does the server restore it?",
+            kind="write lost in a snapshot",
+            places=service.places.restoring(),
         )
     if server not in by_server and entry.took.server in by_server:
-        yield (
+        yield Finding(
             f"{said}. Its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
-            f"not{GUESS}: does every server execute all that comes out of "
-            f"applyCh?{see(service.places.applying(), ' See')}"
+            "not",
+            "does every server execute all that comes out of applyCh?",
+            kind="follower does not execute",
+            places=service.places.applying(),
         )
-    yield said + see(service.places.applying())
+    yield Finding(said, places=service.places.applying())
 
 
 def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:

@@ -20,7 +20,6 @@ from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.version import digest_of
-from labrun.watchers.rule_check import RuleCheck
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
 from raft.config import Config
@@ -139,7 +138,7 @@ def test_rules_can_be_checked_after_the_world_is_closed() -> None:
     trial = virtual(RAFT, "TestBasicAgree2B", keep_journal=True)
     trial.execute(LabTest())
     assert trial.journal is not None
-    watch = RuleCheck(trial.journal, trial.test, virtual=True).read()
+    watch = trial.check_rules()
     assert (watch.broken, watch.monitor.unchecked) == ([], [])
 
 

@@ -12,11 +12,10 @@ import pytest
 
 from conftest import REPOSITORY, VARIANT, Lab
 from labrpc.harness.failures import FailureKind
-from labrun.labs.lab2.diagnoses import likely
+from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
-from labrun.labs.lab2.diagnoses.elections import heartbeats_do_not_reset_the_timer, no_votes_granted, voters_never_stand
+from labrun.labs.lab2.diagnoses.elections import no_votes_granted, voters_never_stand
 from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
-from labrun.labs.lab2.diagnoses.pitfalls import late_binding
 from labrun.labs.lab2.diagnoses.replication import (
     backs_up_in_small_steps,
     everything_refused,
@@ -24,9 +23,12 @@ from labrun.labs.lab2.diagnoses.replication import (
     majority_not_committed,
     next_index_below_1,
 )
-from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.watchers.standstills import is_standstill
-from labwatch import Broken
+from labwatch.detectors.pitfalls import late_binding
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.finding import WRONG_STEP, Finding
+from labwatch.findings.present import present
 from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
@@ -41,6 +43,10 @@ def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
     """Return the first failure of a solution in virtual time, with its likely causes."""
     found = (diagnose(raft, test, seed, if_passed=False) for seed in range(seeds))
     return next(trial for trial in found if trial.message)
+
+
+def likely(evidence: Evidence) -> tuple[str, ...]:
+    return present(TrialIndex(evidence), DETECTORS).causes
 
 
 STYLES = SOLUTIONS / "styles"
@@ -126,13 +132,13 @@ VARIANTS = {
         "    def applier(self):\n        while not self.commitIndex:\n            time.sleep(0.01)\n"
         "        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))\n",
         "TestBasicAgree2B",
-        r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see the ApplyMsg at myraft.py:12$",
+        r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see applier \(myraft.py:12\)$",
     ),
     "a pool keeps an exception": (
         "    def ticker(self):\n        from concurrent.futures import ThreadPoolExecutor\n"
         "        ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))\n",
         "TestInitialElection2A",
-        r"the Call at myraft.py:11 reached\? \(A pool keeps exceptions until",
+        r"the Call at myraft.py:11 reached\? Does the pool hide an exception",
     ),
     "never commits": ("    def advanceCommitIndex(self):\n        pass\n", "TestBasicAgree2B", r"a majority, but LeaderCommit was still 0"),
     "saves nothing": ("    def persist(self, *rest):\n        pass\n", "TestPersist12C", r"no server has ever saved anything"),
@@ -152,7 +158,7 @@ VARIANTS = {
     "votes for newer logs only": (
         "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
         "TestInitialElection2A",
-        r"although all logs were still empty: see",
+        r"although all logs were still empty: does a server grant",
     ),
     "GetState says too little": ("    def GetState(self):\n        return self.currentTerm\n", "TestInitialElection2A", r"GetState \(myraft.py:\d+\) of server 0 did not return"),
     "acquire and release": (
@@ -172,7 +178,7 @@ VARIANTS = {
         "    def Start(self, command):\n        answer = super().Start(command)\n        with self.mu:\n"
         "            answer[2] and self.broadcast()\n        return answer\n",
         "TestRPCBytes2B",
-        r"^entry \d+ came twice to server \d, .{0,150} Does AppendEntries \(myraft.py:9\) skip the entries that its log already has\?$",
+        r"^entry \d+ came twice to server \d, .{0,150}: does AppendEntries skip the entries that its log already has\? See AppendEntries \(myraft.py:9\)$",
     ),
     "Start on a follower": (
         "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
@@ -221,9 +227,7 @@ def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: s
 )
 def test_correct_raft_gets_no_diagnosis(raft: Path, test: str) -> None:
     """Diagnoses are printed only after a failure, so a statement that is also true of passing trials would mislead."""
-    trial = observe_trial(raft, test, seed=1)
-    assert trial.failure is None
-    assert likely(Evidence(trial.journal, Source([]))) == []
+    assert diagnose(raft, test, seed=1) == Diagnosed("")
 
 
 ANSWERS = "    def RequestVote(self, args, reply):\n        with self.mu:\n"
@@ -411,7 +415,7 @@ def test_entry_that_does_not_follow_the_snapshot_on_apply_channel() -> None:
     trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
     trial.apply(1, 12, "a")
     (said,) = applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]))))
-    assert said.endswith("server 1 put index 12 on applyCh after index 10")
+    assert said.observation.endswith("server 1 put index 12 on applyCh after index 10")
 
 
 @pytest.mark.parametrize(("failure", "count"), [("wrong result", 1), ("no progress", 0)])
@@ -421,7 +425,9 @@ def test_entry_after_a_newer_snapshot_counts_if_the_service_has_rejected_it(fail
     trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
     trial.apply(1, 2, "b")
     said = list(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]), failure=failure))))
-    assert ["put index 2 on applyCh, after a snapshot up to index 10" in cause for cause in said] == [True] * count
+    assert ["put index 2 on applyCh, after a snapshot up to index 10" in cause.observation for cause in said] == [
+        True
+    ] * count
 
 
 def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
@@ -487,7 +493,7 @@ def test_any_small_step_back_is_too_slow(previous: Iterable[int], is_slow: bool)
 
 def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
     (said,) = next_index_below_1(refusing([6, -4]))
-    assert said.startswith("server 0 sent server 1 PrevLogIndex -4 at ")
+    assert said.observation.startswith("server 0 sent server 1 PrevLogIndex -4 at ")
     assert not any(next_index_below_1(refusing([6, 0])))
 
 
@@ -497,7 +503,7 @@ def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
 def test_index_error_after_a_step_back_names_the_line(tmp_path: Path, bound: str, previous: int, found: bool) -> None:
     (tmp_path / "a.py").write_text(f"def back(nextIndex, i):\n    nextIndex[i] -= 10\n{bound}")
     said = list(next_index_below_1(refusing([previous], ["IndexError: list index"], [tmp_path / "a.py"])))
-    assert ["a.py:2 subtracts 10 from nextIndex" in text for text in said] == [True] * found
+    assert ["a.py:2 subtracts 10 from nextIndex" in text.observation for text in said] == [True] * found
 
 
 @pytest.mark.parametrize("is_behind", [True, False])
@@ -513,7 +519,7 @@ def test_question_about_request_vote_needs_a_wrong_refusal(is_behind: bool) -> N
             trial.call(0, voter, RequestVoteArgs(term, 0, last, last), RequestVoteReply(term, False))
     index = TrialIndex(Evidence(trial.journal, Source([])))
     assert any(no_votes_granted(index)) is not is_behind
-    assert [said[:51] for said in voters_never_stand(index)] == [
+    assert [said.observation[:51] for said in voters_never_stand(index)] == [
         "servers 1 and 2 refused candidates with older logs,"
     ] * is_behind
 
@@ -523,7 +529,10 @@ def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
     evidence.complaints = [
         Complaint("used", cls, "Term", Line("a.py", 1)) for cls in ("RequestVoteReply", "PlainReply")
     ]
-    evidence.broken = [Broken("commits too early", "LeaderCommit 7", 1.0, (1, 2))]
+    events = evidence.journal.events[-2:]
+    evidence.of_rules = [
+        Finding("LeaderCommit 7", family=WRONG_STEP, certainty="proved", events=events, variables=["commit"])
+    ]
     reused, rule = likely(evidence)
     assert "PlainReply.Term already held a value" in reused
     assert rule.startswith("the paper forbids this")
@@ -549,22 +558,6 @@ def test_minority_of_a_partition_is_not_connected() -> None:
     assert [servers[server].was_connected(1.0, 2.0) for server in range(3)] == [True, False, True]
 
 
-@pytest.mark.parametrize("is_old", [True, False])
-def test_only_the_current_leader_resets_the_election_timer(is_old: bool) -> None:
-    """Each refusal repeats the request's term, though server 1 may be in a newer one."""
-    trial = FakeTrial()
-    for _ in range(5):
-        trial.append(0, 2, 1)
-        trial.state(0, 1, True)  # 20 ms
-    for term in range(4, 8):
-        sent = 1 if is_old else term
-        trial.call(0, 1, appending(0, sent), PlainReply(sent, False), saves=False)
-        trial.send(1, 2, RequestVoteArgs(term + 1, 1), RequestVoteReply)
-        trial.state(1, term + 1, False)
-    found = list(heartbeats_do_not_reset_the_timer(TrialIndex(Evidence(trial.journal, Source([])))))
-    assert len(found) == (not is_old)
-
-
 @pytest.mark.filterwarnings("ignore")
 def test_manually_released_lock_is_not_reported_as_held(tmp_path: Path) -> None:
     raft = tmp_path / "myraft.py"
@@ -585,7 +578,7 @@ def test_diagnosis_ignores_files_that_are_not_imported(tmp_path: Path) -> None:
     source = source.replace("persister.ReadRaftState()", "b''")
     raft.write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
     assert any(
-        "no line reads the saved state" in cause for cause in diagnose_first_failure(raft, "TestPersist12C").causes
+        "does Make call ReadRaftState" in cause for cause in diagnose_first_failure(raft, "TestPersist12C").causes
     )
 
 
@@ -628,7 +621,7 @@ def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
     arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")
     warning = "warning: term changed even though there were no failures"
     lab.run(*arguments).stdout.fnmatch_lines(
-        [warning, "*likely cause: server ? asked for votes * while it led term 1*"]
+        [warning, "*likely cause: server ? led term 1 until *, and started an election at *"]
     )
     lab.run(*arguments, "--trials", "3").stdout.fnmatch_lines([f"{warning}: 3 of 3 trials of TestInitialElection2A, *"])
 
@@ -648,8 +641,9 @@ def test_standstill_is_the_fault_of_the_machine_only(duration: float, computed: 
 
 def test_one_standstill_hides_what_looks_like_a_server_that_does_not_react() -> None:
     raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
-    journal = observe_trial(raft, "TestInitialElection2A", seed=1).journal
-    assert likely(Evidence(journal, Source([]), standstills=[(1.0, 1.4)])) == []
+    trial = observe_trial(raft, "TestInitialElection2A", seed=1)
+    assert likely(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings))
+    assert likely(Evidence(trial.journal, Source([]), standstills=[(1.0, 1.4)], of_rules=trial.monitor.findings)) == ()
 
 
 def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
@@ -663,13 +657,17 @@ def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
 
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
-from labrun.labs.lab2.diagnoses import order
+from labrun.labs.lab2.diagnoses import DETECTORS
+from labwatch.findings.finding import DEFECT, detects
 
+@detects("faulty", DEFECT)
 def diagnose(trial):
     raise KeyError("term 7")
 
-order.DEFECTS = (diagnose,)
+DETECTORS.insert(0, diagnose)
 """
     result = run_with_plugin(lab, plugin, "--sim")
-    error = "unknown, because the diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"
-    result.stdout.fnmatch_lines(["E *expected one leader*", "*- likely causes -*", error, "*- repeat with -*"])
+    error = "unknown, because a diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"
+    result.stdout.fnmatch_lines(
+        ["E *expected one leader*", "*- likely causes -*", error, "no server ever sent RequestVote*"]
+    )

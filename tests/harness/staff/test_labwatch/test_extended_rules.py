@@ -10,9 +10,11 @@ from pathlib import Path
 import pytest
 
 from labrun.labs.lab2.diagnoses.rules import broken_rule
-from labrun.labs.lab2.model.trial_index import Evidence, TrialIndex
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.rules import EXTENDED_RULES
 from labwatch import Monitor
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
@@ -73,11 +75,13 @@ def test_refusal_of_an_acknowledged_entry_breaks_a_rule(
     assert advice in trial.broken[0]
 
 
-def test_likely_cause_names_the_snapshot_after_which_entries_were_lost(trial: FakeTrial) -> None:
+def test_likely_cause_names_the_snapshot_after_which_entries_were_lost(trial: FakeTrial, tmp_path: Path) -> None:
     trial.call(0, 1, InstallSnapshotArgs(1, 0, 1, 1, b"s"), InstallSnapshotReply(1))
     heartbeats(trial, 1, 1)
-    (cause,) = broken_rule(TrialIndex(Evidence(trial.journal, Source([]), broken=trial.monitor.broken)))
-    assert cause.endswith("; it has received a snapshot in between: see InstallSnapshot")
+    (tmp_path / "a.py").write_text("def InstallSnapshot(self, args, reply):\n    pass\n")
+    evidence = Evidence(trial.journal, Source([tmp_path / "a.py"]), of_rules=trial.monitor.findings)
+    (cause,) = present(TrialIndex(evidence), [broken_rule]).causes
+    assert cause.endswith("; see InstallSnapshot (a.py:1)")
 
 
 def test_follower_may_refuse_for_a_moment(trial: FakeTrial) -> None:

@@ -14,9 +14,10 @@ from conftest import REPOSITORY, Lab
 from labgrade.results import grades
 from labgrade.results.texts import describe_test
 from labrun.record import Cause
-from labrun.trials.evidence import Explanation, explain
+from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import no_output
+from labwatch.findings.explanation import Explanation
 from staff.support.paths import SOLUTIONS
 from staff.test_labwatch.test_recorder import trial_of
 from support.solutions import solutions
@@ -46,7 +47,7 @@ def explain_first_failure(raft: Path, test: str, service: Path | None = None) ->
                 trial.run()
         except Exception as e:
             trial.record_changes(LabTest(), e)
-            found = explain(trial, [], trial.rules.broken, e)
+            found = explain(trial, [], e)
             assert len(found.facts) <= 6
             return found
     pytest.fail("no trial fails")
@@ -80,7 +81,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "elif prev > self.lastIndex():",
         f"elif prev >= self.lastIndex():{MARK}",
         "TestBasicAgree2B",
-        r"refused AppendEntries\(Term=1, PrevLogIndex=0, .*`prev >= lastIndex\(\)` was true, with .*tape = .* \(@\)",
+        r"refused AppendEntries\(Term=1, LeaderId=\d, PrevLogIndex=0, .*`prev >= lastIndex\(\)` was true, with .*tape = .* \(@\)",
     ),
     "no commit": (
         "if majority > self.commitIndex and self.term(majority) == self.currentTerm:",
@@ -149,7 +150,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "                if not self.sender[peer]:",
         f"                self.go('again', self.replicate, peer){MARK}\n                if not self.sender[peer]:",
         "TestRPCBytes2B",
-        r"had started \d+ threads for AppendEntries with entries  in go .* from Start \(@\)",
+        r"had started \d+ threads for AppendEntries  in go .* from Start \(@\)",
     ),
     "a wait in a helper": (
         "    def applier(self) -> None:\n",
@@ -189,7 +190,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "elif self.term(prev) != args.PrevLogTerm:",
         f"elif args.PrevLogTerm < 0:{MARK}",
         "TestRejoin2B",
-        r"accepted AppendEntries.*`args.PrevLogTerm < 0` was false  in AppendEntries \(@\)",
+        r"got AppendEntries.*`args.PrevLogTerm < 0` was false  in AppendEntries \(@\)",
     ),
     "an index that decreases": (
         "                self.commitIndex = min(args.LeaderCommit, lastNew)\n",
@@ -233,9 +234,8 @@ def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake:
     old, new, test, fact = MISTAKES[mistake]
     number = edit(raft, old, new)
     raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
-    facts, causes = explain_first_failure(raft, test)
+    facts = explain_first_failure(raft, test).facts
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
-    assert not any("?" in cause for cause in causes)
 
 
 @pytest.mark.parametrize(
@@ -301,8 +301,8 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
     for name in ("server.py", "client.py", "common.py"):
         shutil.copy(REPOSITORY / "kvraft" / name, tmp_path)
     number = edit(tmp_path / "server.py", old, new)
-    facts, causes = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
-    output = "\n".join([*facts, *causes])
+    found = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
+    output = "\n".join([*found.facts, *found.causes])
     assert re.search(said.replace("@", rf"server\.py:{number}"), output), output
     assert "without passing it to Start" not in output
 

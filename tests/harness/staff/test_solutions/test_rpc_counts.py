@@ -61,8 +61,8 @@ SURPLUS = {
             if self.commitIndex > before:
                 self.broadcast()
         """,
-        r"^2\d of the [45]\d RPCs .* only brought a new LeaderCommit.* see the Call of AppendEntries \(_plain.py:\d+\), "
-        r"and the way there from advanceCommitIndex \(mine.py:7\)$",
+        r"^2\d of the [45]\d RPCs .* only brought a new LeaderCommit.*; see sendEntries \(_plain.py:\d+\) "
+        r"and advanceCommitIndex \(mine.py:7\)$",
     ),
     "repetitions": (
         """
@@ -77,7 +77,7 @@ SURPLUS = {
             if len(self.log) > 12:
                 super().advanceCommitIndex()
         """,
-        r"were AppendEntries from server \d with entries that were all sent before.* see the Call of AppendEntries",
+        r"were AppendEntries from server \d with entries that were all sent before.* see sendEntries",
     ),
     "another method": (
         """
@@ -89,7 +89,7 @@ SURPLUS = {
                 self.go(peer.Call, "Raft.Ping", plain.RequestVoteArgs(), plain.RequestVoteReply())
             return super().Start(command)
         """,
-        r"^24 of the \d+ RPCs since \S+ s were Ping from server \d; see the Call of Ping \(mine.py:8\)$",
+        r"^24 of the \d+ RPCs since \S+ s were Ping from server \d; see Start \(mine.py:8\)$",
     ),
     "calls to itself": (
         """
@@ -107,7 +107,7 @@ SURPLUS = {
             for _ in range(4 if self.commitIndex == 12 else 1):
                 super().broadcast()
         """,
-        r"AppendEntries without entries .* see the Call of AppendEntries",
+        r"AppendEntries from server \d that brought nothing new.* see sendEntries",
     ),
     "empty messages among the entries": (
         """
@@ -118,7 +118,7 @@ SURPLUS = {
                     self.go(self.sendEntries, peer, plain.AppendEntriesArgs(self.currentTerm, self.me))
             return answer
         """,
-        r"AppendEntries (from server \d that brought nothing new|without entries).* see the Call of AppendEntries",
+        r"AppendEntries from server \d that brought nothing new.* see sendEntries",
     ),
 }
 

@@ -5,10 +5,11 @@ Each PATH is a Raft, a key/value service, or a folder of them; without any, the 
 last paragraph of a broken solution's docstring (in `server.py`, if a service is a folder) says what to expect:
 
     Caught by: TestReElection2A: expected no leader    the tests that fail; `Test: TestReElection2A` does, too
-    Cause: does AppendEntries reset the election timer  a part of a correct diagnosis; there may be several such lines
+    Cause: needless election                           the kind of a correct diagnosis; there may be several such lines
+    Message: is CommandValid                           a part of a failure's message that needs no diagnosis
 
-A diagnosis that contains none of these texts is wrong, and so is every diagnosis of a correct Raft. A correct one has
-no such lines, or a `Test` for each test that it passes. Exits with 1 if there was a wrong one.
+A diagnosis of another kind is wrong, and so is every diagnosis of a correct Raft. A correct one has no such lines, or a
+`Test` for each test that it passes. A failure is explained as with `--sim`. Exits with 1 if a diagnosis was wrong.
 """
 
 from __future__ import annotations
@@ -28,14 +29,14 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
+from labrun.labs import lab_of_part  # noqa: E402
 from labrun.labs.lab3 import SERVICE  # noqa: E402
-from labrun.parts import is_service_test  # noqa: E402
-from labrun.record import message_of, without_numbers  # noqa: E402
+from labrun.record import COSTLY, cause_of, message_of  # noqa: E402
 from labrun.solution import locate  # noqa: E402
 from labrun.solution.solutions import Solutions  # noqa: E402
 from labrun.trials.evidence import explain  # noqa: E402
+from labrun.trials.trial_run import LabTest  # noqa: E402
 from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
-from labrun.watchers.rule_check import RuleCheck  # noqa: E402
 
 FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
@@ -46,13 +47,15 @@ class Diagnosed(NamedTuple):
     """A trial, and its likely causes."""
 
     message: str  # of the failure; "" if the trial has passed
-    causes: tuple[str, ...]
+    causes: tuple[str, ...] = ()
+    kinds: tuple[str, ...] = ()  # of the causes
 
 
 class Raft(NamedTuple):
     path: Path
     tests: tuple[str, ...]  # that fail
-    expected: tuple[str, ...]  # texts of correct diagnoses, without numbers; () for a correct Raft
+    expected: tuple[str, ...]  # the kinds of correct diagnoses; () for a correct Raft
+    messages: tuple[str, ...] = ()  # parts of messages that need no diagnosis
 
 
 def is_service(path: Path) -> bool:
@@ -60,16 +63,18 @@ def is_service(path: Path) -> bool:
 
 
 @paused_garbage_collector()
-def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Diagnosed:
+def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, recorded: bool = True) -> Diagnosed:
     """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
 
-    In lab 3, the other half is the reference.
+    In lab 3, the other half is the reference. Unless `recorded`, the causes are those that real threads would get.
     """
     raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
-    service = [locate.find(kvraft, REPOSITORY, SERVICE)] if is_service_test(test) else []
+    service = [locate.find(kvraft, REPOSITORY, SERVICE)] if SERVICE in lab_of_part(test[-2:]).pieces else []
     found = Solutions.of(locate.find(raft, REPOSITORY), *service)
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    trial = VirtualTrial(found, file, test, seed, lambda line: None, keep_journal=True)
+    trial = VirtualTrial(
+        found, file, test, seed, lambda line: None, keep_journal=True, paper=True, paper_only_warns=True
+    )
     message, error = "", None
     with warnings.catch_warnings(record=True) as seen:
         warnings.simplefilter("always")
@@ -80,30 +85,28 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True) -> Dia
     if trial.journal is None or not (message or if_passed):
         return Diagnosed(message, ())
     assert not trial.journal.failures, trial.journal.failures
-    rules = RuleCheck(trial.journal, test, virtual=True).read()
-    return Diagnosed(message, explain(trial, seen, rules.broken, error).causes)
+    if recorded and error is not None and cause_of(error) not in COSTLY:
+        trial.record_changes(LabTest(), error)
+    explanation = explain(trial, seen, error)
+    return Diagnosed(message, explanation.causes, explanation.kinds)
 
 
 def read(path: Path) -> Raft:
     """A Raft, with what its docstring says of it."""
     text = ast.get_docstring(ast.parse(path.read_bytes())) or ""
     tests = re.findall(r"^(?:Caught by|Test): (Test\w+)", text, re.MULTILINE)
-    expected = map(without_numbers, re.findall(r"^Cause: (.+)$", text, re.MULTILINE))
-    return Raft(path.resolve(), tuple(dict.fromkeys(tests)), tuple(expected))
+    expected, messages = (tuple(re.findall(rf"^{key}: (.+)$", text, re.MULTILINE)) for key in ("Cause", "Message"))
+    return Raft(path.resolve(), tuple(dict.fromkeys(tests)), expected, messages)
 
 
 def verdict(raft: Raft, found: Diagnosed) -> str:
     """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
     is_right = not raft.tests or raft.path.parent.name == "right"
-    if (found.message or is_right) and not all(_matches(raft, cause) for cause in found.causes):
+    if (found.message or is_right) and not set(found.kinds) <= set(raft.expected):
         return "wrong"
     if not found.message:
         return ""
-    return "correct" if found.causes or _matches(raft, found.message) else "none"
-
-
-def _matches(raft: Raft, text: str) -> bool:
-    return any(expected in without_numbers(text) for expected in raft.expected)
+    return "correct" if found.causes or any(text in found.message for text in raft.messages) else "none"
 
 
 def _run(job: tuple[Raft, str, int]) -> tuple[Raft, str, int, Diagnosed]:
@@ -153,8 +156,8 @@ def main() -> int:
                 print(
                     f"{judged}: {raft.path.parent.name}/{raft.path.name} {test} --seed {seed}: {found.message[:100]!r}"
                 )
-                for cause in found.causes:
-                    print(f"    {'' if _matches(raft, cause) else 'WRONG '}{cause}")
+                for kind, cause in zip(found.kinds, found.causes, strict=True):
+                    print(f"    {'' if kind in raft.expected else 'WRONG '}{kind}: {cause}")
     print(f"{total['correct']} failures have a correct diagnosis, {total['wrong']} a wrong one, {total['none']} none")
     return 1 if total["wrong"] else 0
 

@@ -7,7 +7,7 @@ Part: 2D
 Caught by: TestSnapshotInit2D: apply error: server N apply out of order, expected index N, got N
 Caught by: TestSnapshotAllCrash2D: apply error: server N apply out of order, expected index N, got N
 Rate: 90%
-Cause: does Make continue after the snapshot?
+Cause: applies out of order
 """
 
 import raft.raft as base

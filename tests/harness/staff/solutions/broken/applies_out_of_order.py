@@ -7,8 +7,7 @@ Part: 2B
 Caught by: TestBackup2B: apply error: server N apply out of order N
 Caught by: TestCount2B: apply error: server N apply out of order N
 Rate: 90%
-Cause: on applyCh after index N
-Cause: on applyCh first, and it must be N
+Cause: applies out of order
 """
 
 import raft.raft as base

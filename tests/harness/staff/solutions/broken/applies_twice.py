@@ -6,7 +6,7 @@ parts 2A to 2C does not mind to see an entry again; that of 2D does.
 Part: 2D
 Caught by: TestSnapshotBasic2D: apply error: server N apply out of order, expected index N, got N
 Rate: 90%
-Cause: on applyCh after index N
+Cause: applies out of order
 """
 
 import raft.raft as base

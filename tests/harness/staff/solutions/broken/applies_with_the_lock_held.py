@@ -7,7 +7,7 @@ Part: 2D
 Caught by: TestSnapshotBasic2D: Snapshot has not returned for N s
 Caught by: TestSnapshotBasic2D: Start has not returned for N s
 Rate: 90%
-Cause: does a thread wait while it holds the lock, such as at applies_with_the_lock_held.py:N?
+Cause: slow handlers
 """
 
 import raft.raft as base

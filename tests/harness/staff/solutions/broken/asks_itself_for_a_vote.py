@@ -6,7 +6,7 @@ candidate, so a server that is alone has two votes of three (section 5.2).
 Part: 2A
 Caught by: TestReElection2A: expected no leader among connected servers, but N claims to be leader
 Rate: 95%
-Cause: after it had sent RequestVote to itself
+Cause: leader without a majority
 """
 
 import raft.raft as base

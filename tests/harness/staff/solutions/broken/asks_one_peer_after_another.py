@@ -8,7 +8,7 @@ Part: 2A
 Caught by: TestManyElections2A: expected one leader, got none
 Caught by: TestReElection2A: expected one leader, got none
 Rate: 90%
-Cause: calls one peer after another
+Cause: waits for a Call
 """
 
 import raft.raft as base

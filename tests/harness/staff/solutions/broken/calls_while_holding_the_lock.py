@@ -7,7 +7,7 @@ Part: 2A
 Caught by: TestManyElections2A: GetState has not returned for N s
 Caught by: TestReElection2A: GetState has not returned for N s
 Rate: 95%
-Cause: calls_while_holding_the_lock.py:N, in Raft.askForVote, while it holds mu of server N
+Cause: Call with a lock held
 """
 
 import raft.raft as base

@@ -6,7 +6,7 @@ Part: 2A
 Caught by: TestReElection2A: expected no leader among connected servers, but N claims to be leader
 Caught by: TestManyElections2A: term N has N (>N) leaders
 Rate: 95%
-Cause: GetState (claims_to_lead_as_candidate.py:N) of server N said
+Cause: leader without a majority
 """
 
 import raft.raft as base

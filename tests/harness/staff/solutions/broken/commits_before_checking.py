@@ -7,8 +7,7 @@ Part: 2B
 Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 65%
-Cause: look at LeaderCommit only after the logs agree?
-Cause: before it looks at LeaderCommit?
+Cause: different commands
 """
 
 import raft.raft as base

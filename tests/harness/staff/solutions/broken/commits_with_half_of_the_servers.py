@@ -7,7 +7,8 @@ Part: 2B
 Caught by: TestFailNoAgree2B: N committed but no majority
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: sent LeaderCommit N
+Cause: commits too early
+Cause: applies too early
 """
 
 import raft.raft as base

@@ -6,7 +6,6 @@ given. The exception ends a thread and nothing else, so without a harness that l
 Part: 2A
 Caught by: TestInitialElection2A: thread 'server N candidate to N' died: TypeError: cannot unpack non-iterable bool object
 Rate: 95%
-Cause: cannot unpack non-iterable bool object
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ Part: 2A
 Caught by: TestInitialElection2A: term is N, but should be at least N
 Caught by: TestReElection2A: expected one leader, got none
 Rate: 95%
-Cause: asked for votes in term N
+Cause: election in term 0
 """
 
 import raft.raft as base

@@ -8,8 +8,7 @@ Part: 2D
 Caught by: TestSnapshotInstallUnCrash2D: apply error: server N apply out of order, expected index N, got N
 Caught by: TestSnapshotInstallCrash2D: apply error: server N apply out of order, expected index N, got N
 Rate: 10%
-Cause: are the log and its snapshot saved together
-Cause: save the snapshot together with the log?
+Cause: applies out of order
 """
 
 import raft.raft as base

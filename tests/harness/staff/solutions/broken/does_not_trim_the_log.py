@@ -6,7 +6,7 @@ Part: 2D
 Caught by: TestSnapshotBasic2D: Log size too large
 Caught by: TestSnapshotInstall2D: Log size too large
 Rate: 95%
-Cause: discard the log up to its index, and save what is left?
+Cause: log not trimmed
 """
 
 import raft.raft as base

@@ -9,8 +9,8 @@ Caught by: TestCount2B: term changed too often
 Caught by: TestCount2B: too many RPCs (N) for N second of idleness
 Caught by: TestConcurrentStarts2B: term changed too often
 Rate: 90%
-Cause: election timeouts several times longer
-Cause: were RequestVote from
+Cause: heartbeats pause
+Cause: surplus RPCs
 """
 
 import random

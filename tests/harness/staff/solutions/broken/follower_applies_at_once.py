@@ -7,8 +7,8 @@ Part: 2B
 Caught by: TestFailNoAgree2B: N committed but no majority
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: does AppendEntries (follower_applies_at_once.py:N) wait for that?
-Cause: Leader Completeness
+Cause: applies beyond LeaderCommit
+Cause: leader lacks a committed entry
 """
 
 import raft.raft as base

@@ -8,9 +8,9 @@ Caught by: TestPersist12C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: did it save and read its log?
-Cause: which reads the saved state
-Cause: Leader Completeness
+Cause: loses acknowledged entries
+Cause: forgets in a crash
+Cause: leader lacks a committed entry
 """
 
 import raft.raft as base

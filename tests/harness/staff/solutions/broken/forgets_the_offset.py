@@ -5,7 +5,6 @@ One helper was forgotten when lastIncludedIndex came in. It is right until the f
 Part: 2D
 Caught by: TestSnapshotBasic2D: thread 'server N leader to N' died: IndexError: list index out of range
 Rate: 90%
-Cause: IndexError: list index out of range
 """
 
 import raft.raft as base

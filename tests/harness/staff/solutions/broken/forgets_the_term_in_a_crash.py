@@ -6,8 +6,8 @@ has voted, and follows leaders that are long deposed (Figure 2: persistent state
 Part: 2C
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
-Cause: did it save and read its vote?
-Cause: which reads the saved state
+Cause: two votes
+Cause: forgets in a crash
 """
 
 import raft.raft as base

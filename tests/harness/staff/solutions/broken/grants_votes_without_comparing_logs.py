@@ -7,7 +7,7 @@ them.
 Part: 2C
 Caught by: TestFigure82C: apply error: commit index=N server=N N != server=N N
 Rate: 40%
-Cause: RequestVote, rule N
+Cause: vote for an older log
 """
 
 import _plain as plain

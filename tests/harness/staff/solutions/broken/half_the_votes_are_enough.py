@@ -6,7 +6,7 @@ show it as soon as one of them is alone.
 Part: 2A
 Caught by: TestReElection2A: expected no leader among connected servers, but N claims to be leader
 Rate: 95%
-Cause: see how votes are counted
+Cause: leader without a majority
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ Part: 2B
 Caught by: TestBasicAgree2B: one(N) failed to reach agreement
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Rate: 95%
-Cause: does AppendEntries (heartbeats_do_not_commit.py:N) update commitIndex
+Cause: nothing applied
 """
 
 import raft.raft as base

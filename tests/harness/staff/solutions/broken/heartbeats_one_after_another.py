@@ -9,8 +9,7 @@ Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Caught by: TestFollowerFailure2B: one(N) failed to reach agreement
 Caught by: TestBackup2B: one(N) failed to reach agreement
 Rate: 90%
-Cause: does each Call have a thread of its own?
-Cause: calls one peer after another
+Cause: waits for a Call
 """
 
 import time

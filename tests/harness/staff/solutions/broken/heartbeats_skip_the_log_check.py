@@ -8,8 +8,8 @@ Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: refuse when its log is too short?
-Cause: compare the term of the entry at PrevLogIndex
+Cause: accepts beyond its log
+Cause: different commands
 """
 
 import raft.raft as base

@@ -7,8 +7,8 @@ Part: 2B
 Caught by: TestBackup2B: test took longer than N seconds
 Caught by: TestBasicAgree2B: one(N) failed to reach agreement
 Rate: 90%
-Cause: does the leader go on sending heartbeats
-Cause: AppendEntries only every
+Cause: heartbeats pause
+Cause: rare heartbeats
 """
 
 import time

@@ -6,7 +6,7 @@ Part: 2B
 Caught by: TestBasicAgree2B: one(N) failed to reach agreement
 Caught by: TestConcurrentStarts2B: cmd N missing in [N N N N N]
 Rate: 95%
-Cause: returned index N at
+Cause: wrong first index
 """
 
 import raft.raft as base

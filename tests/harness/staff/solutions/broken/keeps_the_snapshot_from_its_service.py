@@ -6,7 +6,7 @@ service goes on with a gap (section 7: reset state machine using snapshot conten
 Part: 2D
 Caught by: TestSnapshotInstall2D: apply error: server N apply out of order, expected index N, got N
 Rate: 90%
-Cause: on applyCh without the snapshot up to index N
+Cause: applies out of order
 """
 
 import raft.raft as base

@@ -6,7 +6,6 @@ the flag, as that takes the lock too.
 Part: 2A
 Caught by: TestInitialElection2A: Kill has not returned for N s
 Rate: 100%
-Cause: Kill has not returned
 """
 
 import threading

@@ -7,8 +7,8 @@ accepts that, so only a lack of a quorum shows it.
 Part: 2A
 Caught by: TestReElection2A: expected no leader among connected servers, but N claims to be leader
 Rate: 20%
-Cause: adopt a newer term
-Cause: leads term N
+Cause: ignores a newer term
+Cause: leads an old term
 """
 
 import raft.raft as base

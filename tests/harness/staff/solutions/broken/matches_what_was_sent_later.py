@@ -7,7 +7,8 @@ Part: 2C
 Caught by: TestUnreliableAgree2C: one(N) failed to reach agreement
 Caught by: TestFigure8Unreliable2C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
-Cause: sent LeaderCommit N
+Cause: commits too early
+Cause: applies too early
 """
 
 import raft.raft as base

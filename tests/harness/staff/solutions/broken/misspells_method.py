@@ -5,7 +5,6 @@ The name is a string, so no tool finds it. The network does, and says what there
 Part: 2A
 Caught by: TestInitialElection2A: thread 'server N candidate to N' died: LabrpcError: labrpc.Service.dispatch(): unknown method RequestVotes in Raft.RequestVotes; expecting one of ['AppendEntries',
 Rate: 95%
-Cause: unknown method RequestVotes
 """
 
 import raft.raft as base

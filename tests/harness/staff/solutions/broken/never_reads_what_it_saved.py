@@ -7,10 +7,10 @@ Caught by: TestPersist12C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: which reads the saved state
-Cause: did it save and read its vote?
-Cause: Leader Completeness
-Cause: Election Safety
+Cause: forgets in a crash
+Cause: two votes
+Cause: leader lacks a committed entry
+Cause: two leaders
 """
 
 import raft.raft as base

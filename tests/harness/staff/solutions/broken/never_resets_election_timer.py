@@ -8,7 +8,7 @@ bring in, no leader stays for long enough.
 Part: 2C
 Caught by: TestFigure8Unreliable2C: one(N) failed to reach agreement
 Rate: 10%
-Cause: reset the election timer?
+Cause: needless election
 """
 
 import raft.raft as base

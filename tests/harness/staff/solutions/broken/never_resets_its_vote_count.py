@@ -6,8 +6,7 @@ itself once an election, and after two of them believes that it has a majority (
 Part: 2A
 Caught by: TestReElection2A: expected no leader among connected servers, but N claims to be leader
 Rate: 95%
-Cause: see how votes are counted
-Cause: with a vote for term N
+Cause: leader without a majority
 """
 
 import raft.raft as base

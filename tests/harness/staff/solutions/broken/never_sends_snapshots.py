@@ -7,7 +7,7 @@ Part: 2D
 Caught by: TestSnapshotInstall2D: one(N) failed to reach agreement
 Caught by: TestSnapshotInstallCrash2D: one(N) failed to reach agreement
 Rate: 90%
-Cause: no server ever sent InstallSnapshot: is the Call at raft.py:N reached?
+Cause: no snapshot sent
 """
 
 import raft.raft as base

@@ -8,7 +8,7 @@ Part: 2B
 Caught by: TestConcurrentStarts2B: term changed too often
 Caught by: TestCount2B: term changed too often
 Rate: 95%
-Cause: does the leader go on sending heartbeats
+Cause: heartbeats pause
 """
 
 import time

@@ -7,8 +7,8 @@ Part: 2B
 Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: refuse older leaders?
-Cause: Leader Completeness
+Cause: accepts an older term
+Cause: leader lacks a committed entry
 """
 
 import raft.raft as base

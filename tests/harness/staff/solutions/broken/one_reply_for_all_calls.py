@@ -7,10 +7,9 @@ whose log is behind is refused often, and leads all the same.
 Part: 2C
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 30%
-Cause: was used before
-Cause: Leader Completeness
-Cause: see how votes are counted
-Cause: with a vote for term N
+Cause: reused reply
+Cause: leader lacks a committed entry
+Cause: leader without a majority
 """
 
 import raft.raft as base

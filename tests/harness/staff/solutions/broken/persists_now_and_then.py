@@ -7,8 +7,9 @@ Part: 2C
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Caught by: TestFigure82C: apply error: commit index=N server=N N != server=N N
 Rate: 30%
-Cause: without saving
-Cause: does it save after every change
+Cause: vote not saved
+Cause: entry not saved
+Cause: forgets in a crash
 """
 
 import time

@@ -6,10 +6,10 @@ server comes back in a term of long ago, and votes again in those between.
 Part: 2C
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: which reads the saved state
-Cause: currentTerm starts at N
-Cause: did it save and read its vote?
-Cause: currentTerm increases monotonically
+Cause: forgets in a crash
+Cause: election in term 0
+Cause: two votes
+Cause: older term
 """
 
 import raft.raft as base

@@ -6,8 +6,8 @@ as a refusal, and LabgobWarning says why.
 Part: 2A
 Caught by: TestInitialElection2A: expected one leader, got none
 Rate: 95%
-Cause: but RequestVoteReply declares no such field
-Cause: replies to RequestVote granted a vote
+Cause: unsent field
+Cause: no vote granted
 """
 
 import raft.raft as base

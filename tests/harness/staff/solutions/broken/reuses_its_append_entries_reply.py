@@ -7,8 +7,8 @@ LabgobWarning says that the reply was not a new one.
 Part: 2B
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Rate: 100%
-Cause: was used before
-Cause: when its followers had acknowledged
+Cause: reused reply
+Cause: commits too early
 """
 
 import _plain as plain

@@ -5,7 +5,6 @@
 Part: 2A
 Caught by: TestInitialElection2A: Make has not returned for N s
 Rate: 95%
-Cause: Make has not returned
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ Part: 2D
 Caught by: TestSnapshotInit2D: apply error: server N apply out of order, expected index N, got N
 Caught by: TestSnapshotInstall2D: snapshot decode error
 Rate: 95%
-Cause: and does every later save keep it?
+Cause: snapshot not saved
 """
 
 import raft.raft as base

@@ -8,7 +8,7 @@ Caught by: TestSnapshotInit2D: apply error: server N apply out of order, expecte
 Caught by: TestSnapshotInit2D: snapshot decode error
 Caught by: TestSnapshotInstall2D: snapshot decode error
 Rate: 95%
-Cause: and does every later save keep it?
+Cause: snapshot not saved
 """
 
 import raft.raft as base

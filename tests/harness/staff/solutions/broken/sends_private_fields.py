@@ -6,7 +6,7 @@ as a refusal, and LabgobWarning says why.
 Part: 2A
 Caught by: TestInitialElection2A: expected one leader, got none
 Rate: 95%
-Cause: begins with _, so it is not sent
+Cause: unsent field
 """
 
 from dataclasses import dataclass

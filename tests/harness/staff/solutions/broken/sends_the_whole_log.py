@@ -5,7 +5,7 @@ nextIndex is left at 1, which is correct, as the receiver skips what it has, and
 Part: 2B
 Caught by: TestRPCBytes2B: too many RPC bytes; got N, expected N
 Rate: 95%
-Cause: that it had accepted long before
+Cause: entries sent again
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ Part: 2B
 Caught by: TestConcurrentStarts2B: apply error: server N apply out of order N
 Caught by: TestConcurrentStarts2B: only N decided for index N; wanted N
 Rate: 50%
-Cause: on applyCh after index N
+Cause: applies out of order
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ Part: 2A
 Caught by: TestManyElections2A: expected one leader, got none
 Caught by: TestInitialElection2A: servers disagree on term
 Rate: 90%
-Cause: such as at sleeps_with_the_lock_held.py:N?
+Cause: slow handlers
 """
 
 import random

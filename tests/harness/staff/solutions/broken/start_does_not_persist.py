@@ -6,9 +6,8 @@ commits an entry, crashes, and comes back without it.
 Part: 2C
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
-Cause: it had last saved at
-Cause: Leader Completeness
-Cause: does it save after every change
+Cause: forgets in a crash
+Cause: leader lacks a committed entry
 """
 
 import raft.raft as base

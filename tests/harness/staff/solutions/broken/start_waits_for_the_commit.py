@@ -6,7 +6,6 @@ Part: 2B
 Caught by: TestFollowerFailure2B: Start has not returned for N s
 Caught by: TestFailNoAgree2B: Start has not returned for N s
 Rate: 95%
-Cause: Start has not returned
 """
 
 import time

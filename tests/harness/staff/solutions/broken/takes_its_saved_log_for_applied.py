@@ -6,7 +6,7 @@ seen over a crash, so the gap is not noticed there; that of 2D begins at its sna
 Part: 2D
 Caught by: TestSnapshotInstallCrash2D: apply error: server N apply out of order, expected index N, got N
 Rate: 80%
-Cause: does Make continue after the snapshot?
+Cause: applies out of order
 """
 
 import raft.raft as base

@@ -9,8 +9,8 @@ Caught by: TestCount2B: too many RPCs
 Caught by: TestCount2B: only N decided for index N
 Caught by: TestCount2B: thread 'server N applier' died: IndexError: list index out of range
 Rate: 75%
-Cause: with entries that were all sent before
-Cause: remove only entries that conflict with new ones?
+Cause: surplus RPCs
+Cause: loses acknowledged entries
 """
 
 import _plain as plain

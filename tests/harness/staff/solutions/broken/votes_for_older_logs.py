@@ -7,7 +7,7 @@ Part: 2B
 Caught by: TestFailAgree2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 80%
-Cause: RequestVote, rule N
+Cause: vote for an older log
 """
 
 import raft.raft as base

@@ -5,8 +5,8 @@ A leader may lose its role before the entry is committed. Then the clerk believe
 Part: 3A
 Caught by: TestManyPartitionsOneClient3A: get wrong value
 Rate: 80%
-Cause: Does the handler wait until its own operation comes out of applyCh
-Cause: had no majority, and answered
+Cause: answers early
+Cause: answers in a minority
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ After a change of leaders, the index may hold an operation of another clerk.
 Part: 3A
 Caught by: TestPersistPartitionUnreliable3A: get wrong value
 Rate: 30%
-Cause: Does the handler check that the applied operation is its own?
+Cause: answers early
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The two operations share a branch.
 Part: 3A
 Caught by: TestBasic3A: get wrong value
 Rate: 95%
-Cause: though entry N of the log contains it
+Cause: write has no effect
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The servers take an operation of one clerk for a repeated one of another.
 Part: 3A
 Caught by: TestConcurrent3A: get wrong value
 Rate: 95%
-Cause: two clerks have the same id
+Cause: looks repeated
 """
 
 import kvraft.client as base

@@ -5,7 +5,7 @@ To the servers, a repeated operation looks like a new one.
 Part: 3A
 Caught by: TestUnreliable3A: get wrong value
 Rate: 90%
-Cause: repeat an operation with the same number
+Cause: repeats with another number
 """
 
 import kvraft.client as base

@@ -5,7 +5,7 @@ A clerk repeats an operation whose reply was lost. Without a table of executed o
 Part: 3A
 Caught by: TestUnreliable3A: get wrong value
 Rate: 90%
-Cause: Servers must recognise a repeated operation
+Cause: executed twice
 """
 
 import kvraft.server as base

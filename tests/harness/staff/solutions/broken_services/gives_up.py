@@ -5,7 +5,7 @@ During an election no server answers. The operation is lost.
 Part: 3A
 Caught by: TestPersistOneClient3A: N missing element x N N y in Append result
 Rate: 40%
-Cause: does the clerk retry until a server confirms the operation?
+Cause: clerk gives up
 """
 
 import kvraft.client as base

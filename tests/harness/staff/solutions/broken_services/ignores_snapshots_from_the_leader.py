@@ -5,7 +5,7 @@ A server that was cut off for long misses what the snapshot covers.
 Part: 3B
 Caught by: TestSnapshotUnreliableRecoverConcurrentPartition3B: get wrong value
 Rate: 50%
-Cause: and does the server restore it?
+Cause: write lost in a snapshot
 """
 
 import kvraft.server as base

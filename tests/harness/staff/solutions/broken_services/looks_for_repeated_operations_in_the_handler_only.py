@@ -5,7 +5,7 @@ The first copy may be in the log already, and not executed yet. Then both are.
 Part: 3A
 Caught by: TestPersistPartitionUnreliable3A: get wrong value
 Rate: 50%
-Cause: must recognise a repeated operation when it comes out of applyCh
+Cause: executed twice
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@
 Part: 3A
 Caught by: TestBasic3A: snapshot too large (N), should not be used when maxraftstate = -N
 Rate: 95%
-Cause: means no snapshots at all
+Cause: saved data grows
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The log grows without a limit.
 Part: 3B
 Caught by: TestSnapshotSize3B: logs were not trimmed (N > N*N)
 Rate: 95%
-Cause: its service did not call Snapshot
+Cause: saved data grows
 """
 
 import kvraft.server as base

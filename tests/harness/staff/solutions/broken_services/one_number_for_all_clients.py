@@ -5,7 +5,7 @@ An operation counts as repeated if another client is ahead.
 Part: 3A
 Caught by: TestConcurrent3A: get wrong value
 Rate: 95%
-Cause: though entry N of the log contains it
+Cause: write has no effect
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The next leader starts without the data.
 Part: 3A
 Caught by: TestManyPartitionsOneClient3A: get wrong value
 Rate: 80%
-Cause: does every server execute all that comes out of applyCh?
+Cause: follower does not execute
 """
 
 import kvraft.server as base

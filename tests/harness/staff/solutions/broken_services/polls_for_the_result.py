@@ -5,7 +5,7 @@ Each operation takes 50 ms, though Raft needs one or two.
 Part: 3A
 Caught by: TestSpeed3A: Operations completed too slowly
 Rate: 95%
-Cause: after its entry has come out of applyCh: wake it
+Cause: slow step
 """
 
 import time

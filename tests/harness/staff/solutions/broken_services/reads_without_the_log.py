@@ -5,8 +5,8 @@ A leader that was cut off, and does not know yet that there is a newer one, retu
 Part: 3A
 Caught by: TestPersistPartitionUnreliableLinearizable3A: history is not linearizable
 Rate: 40%
-Cause: Gets do not pass through the log
-Cause: let Gets pass through the log
+Cause: reads without the log
+Cause: answers in a minority
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ After a restart, a repeated operation is executed again.
 Part: 3B
 Caught by: TestSnapshotUnreliableRecover3B: get wrong value
 Rate: 40%
-Cause: do they restore the table for that from the snapshot?
+Cause: executed again after a snapshot
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ Raft only delivers what comes after the snapshot.
 Part: 3B
 Caught by: TestSnapshotRecover3B: N missing element x N N y in Append result
 Rate: 40%
-Cause: and does the server restore it?
+Cause: write lost in a snapshot
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ A leader that is cut off never executes it. The clerk could go to another server
 Part: 3A
 Caught by: TestManyPartitionsOneClient3A: has not returned
 Rate: 80%
-Cause: That term has been over for the server since
+Cause: handler waits
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The thread that executes operations needs the same lock.
 Part: 3A
 Caught by: TestBasic3A: has not returned
 Rate: 95%
-Cause: do not wait with the lock held
+Cause: wait with a lock held
 """
 
 import time

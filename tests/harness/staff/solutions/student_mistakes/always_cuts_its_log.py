@@ -2,7 +2,7 @@
 
 Test: TestUnreliableAgree2C
 Test: TestCount2B
-Cause: remove only entries that conflict with new ones?
+Cause: loses acknowledged entries
 """
 
 import _plain as plain

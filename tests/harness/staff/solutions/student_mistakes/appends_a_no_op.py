@@ -3,7 +3,7 @@
 Section 8 of the paper does so; the lab expects the first command at index 1.
 
 Test: TestBasicAgree2B
-Cause: so a new leader must not append a no-op
+Cause: entry without a command
 """
 
 import _plain as plain

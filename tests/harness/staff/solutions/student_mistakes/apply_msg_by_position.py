@@ -3,7 +3,7 @@
 The first field is CommandValid.
 
 Test: TestBasicAgree2B
-Cause: the first argument of ApplyMsg is CommandValid
+Message: the first argument of ApplyMsg is CommandValid
 """
 
 import time

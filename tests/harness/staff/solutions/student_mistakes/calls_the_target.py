@@ -3,7 +3,7 @@
 `target=f(x)` runs f at once, here while the ticker holds the lock.
 
 Test: TestReElection2A
-Cause: does not run askForVote
+Cause: called target
 """
 
 import threading

@@ -1,8 +1,8 @@
 """A candidate counts every reply as a vote.
 
 Test: TestRejoin2B
-Cause: see how votes are counted
-Cause: Leader Completeness
+Cause: leader without a majority
+Cause: leader lacks a committed entry
 """
 
 import _plain as plain

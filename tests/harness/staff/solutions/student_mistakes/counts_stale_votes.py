@@ -3,8 +3,8 @@
 The reply's request is not compared with the current term.
 
 Test: TestFigure8Unreliable2C
-Cause: with a vote for term
-Cause: Leader Completeness
+Cause: leader without a majority
+Cause: leader lacks a committed entry
 """
 
 import _plain as plain

@@ -3,7 +3,7 @@
 labgob cannot know the class of the elements.
 
 Test: TestPersist12C
-Cause: returns a list of dicts: write `Decode(list[LogEntry])`
+Cause: decodes dicts
 """
 
 import io

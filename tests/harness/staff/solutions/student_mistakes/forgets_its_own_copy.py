@@ -3,7 +3,7 @@
 With all servers up nothing is wrong.
 
 Test: TestFollowerFailure2B
-Cause: does the leader count its own copy?
+Cause: majority not committed
 """
 
 import _plain as plain

@@ -3,8 +3,7 @@
 A Call to a server that is cut off takes up to 7 s.
 
 Test: TestManyElections2A
-Cause: workers of server N's thread pool waited in Calls
-Cause: does each Call have a thread of its own?
+Cause: waits for a Call
 """
 
 from concurrent.futures import ThreadPoolExecutor

@@ -3,7 +3,7 @@
 So each server votes once in its life.
 
 Test: TestReElection2A
-Cause: is votedFor cleared when the term increases?
+Cause: no vote granted
 """
 
 import _plain as plain

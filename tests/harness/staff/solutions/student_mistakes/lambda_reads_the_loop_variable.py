@@ -3,7 +3,7 @@
 A closure holds the variable, not its value, so most requests go to the last peer.
 
 Test: TestReElection2A
-Cause: when it runs, after the loop has changed it
+Cause: late binding
 """
 
 import threading

@@ -2,7 +2,7 @@
 
 The lab's tests pass, with the warning that the term changed.
 
-Cause: a leader has no election timeout
+Cause: needless election
 """
 
 import time

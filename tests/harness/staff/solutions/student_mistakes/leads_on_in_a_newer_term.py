@@ -3,7 +3,7 @@
 It forgets that the term's number is not all that changes (Figure 2, All Servers, rule 2).
 
 Test: TestRejoin2B
-Cause: which it had only learned from a
+Cause: leads on in a newer term
 """
 
 import _plain as plain

@@ -3,7 +3,7 @@
 `Term = 0` in a dataclass is an attribute of the class. labgob sends fields.
 
 Test: TestInitialElection2A
-Cause: VoteReply.Granted has no type at
+Cause: field without a type
 """
 
 from dataclasses import dataclass

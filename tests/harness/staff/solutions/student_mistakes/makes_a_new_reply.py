@@ -3,7 +3,7 @@
 The caller keeps the object that it has passed.
 
 Test: TestBasicAgree2B
-Cause: AppendEntries assigns a new object to `reply` at
+Cause: lost reply
 """
 
 import _plain as plain

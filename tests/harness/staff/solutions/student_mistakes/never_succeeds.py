@@ -3,7 +3,7 @@
 The author took it for the caller's.
 
 Test: TestBasicAgree2B
-Cause: have Success False, also
+Cause: everything refused
 """
 
 import _plain as plain

@@ -3,7 +3,7 @@
 The new leader may not commit it: section 5.4.2.
 
 Test: TestBasicAgree2B
-Cause: may not commit entry N, which is of an older term
+Cause: entry of an older term waits
 """
 
 import time

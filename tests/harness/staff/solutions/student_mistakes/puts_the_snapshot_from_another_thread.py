@@ -3,7 +3,7 @@
 Meanwhile the applier goes on with the entries after it.
 
 Test: TestSnapshotInstall2D
-Cause: let one thread put snapshots and entries on applyCh
+Cause: applies out of order
 """
 
 import threading

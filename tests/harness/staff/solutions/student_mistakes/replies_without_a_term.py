@@ -2,7 +2,7 @@
 
 An old leader then hears of a newer term only when another server calls it. The lab's tests pass.
 
-Cause: answered a Raft.AppendEntries of term N with Term N
+Cause: no term in replies
 """
 
 import _plain as plain

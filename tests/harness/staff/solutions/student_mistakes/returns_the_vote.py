@@ -3,7 +3,7 @@
 In Python a function returns its result; Go's handlers fill in a pointer.
 
 Test: TestInitialElection2A
-Cause: RequestVote returns a value at
+Cause: lost reply
 """
 
 import _plain as plain

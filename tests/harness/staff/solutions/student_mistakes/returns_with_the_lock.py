@@ -3,7 +3,7 @@
 Go has `defer mu.Unlock()`; who writes acquire and release by hand forgets one of the ways out.
 
 Test: TestManyElections2A
-Cause: without releasing self.mu, which it acquired at
+Cause: unreleased lock
 """
 
 import _plain as plain

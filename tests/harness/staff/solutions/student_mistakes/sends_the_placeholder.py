@@ -3,7 +3,7 @@
 So the placeholder at index 0 arrives as entry 1.
 
 Test: TestBasicAgree2B
-Cause: without the placeholder at index N
+Cause: entry without a command
 """
 
 import _plain as plain

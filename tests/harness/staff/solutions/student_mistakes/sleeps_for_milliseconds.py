@@ -3,7 +3,7 @@
 Go writes 20 * time.Millisecond; Python's sleep takes seconds.
 
 Test: TestInitialElection2A
-Cause: Python counts seconds, not milliseconds
+Cause: milliseconds for seconds
 """
 
 import time

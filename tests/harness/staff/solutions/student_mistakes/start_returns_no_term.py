@@ -3,7 +3,7 @@
 Only its index was looked at in part 2B's first test.
 
 Test: TestConcurrentStarts2B
-Cause: returned term -1 at
+Cause: wrong term from Start
 """
 
 import _plain as plain

@@ -3,7 +3,7 @@
 The first command has index 1 on applyCh, but the lab waits for it at index 2.
 
 Test: TestBasicAgree2B
-Cause: returned index 2 at
+Cause: wrong first index
 """
 
 import _plain as plain

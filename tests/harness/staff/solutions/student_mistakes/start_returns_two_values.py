@@ -1,7 +1,7 @@
 """Start returns the index and the term, but not whether the server leads.
 
 Test: TestBasicAgree2B
-Cause: did not return (index, term, isLeader)
+Cause: wrong return value
 """
 
 import _plain as plain

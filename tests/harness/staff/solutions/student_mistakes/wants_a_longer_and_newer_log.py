@@ -3,7 +3,7 @@
 Section 5.4.1 compares the lengths only if the last terms are equal.
 
 Test: TestRejoin2B
-Cause: A log with a later last term is more up-to-date, even if it is shorter
+Cause: newer log refused
 """
 
 import raft.raft as base

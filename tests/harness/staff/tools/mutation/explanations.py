@@ -1,7 +1,7 @@
 """Check whether the output for a caught change leads to that change.
 
-`lead` looks at all lines that the failure, its facts and its causes name. `aim` looks at the likely causes of a trial
-without a recording: a cause points to each function in which it names a line.
+`lead` looks at all lines that the failure, its facts and its causes name. `aim` looks only at the likely causes:
+a cause points to each function in which it names a line.
 """
 
 from __future__ import annotations

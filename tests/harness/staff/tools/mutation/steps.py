@@ -53,7 +53,7 @@ class Finding:
     step: Step
     test: str = ""
     message: str = ""
-    causes: tuple[str, ...] = ()  # the likely causes that a student would see without a recording
+    causes: tuple[str, ...] = ()  # the likely causes
     scenarios: int = 0  # of the hunt
     cpu: float = 0.0  # s until this finding
     is_failure: bool = False  # and not a warning
@@ -217,11 +217,9 @@ def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
 
 def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
     loop = [trial.findings.busy_loop.message] if trial.findings.busy_loop else []
-    facts, causes = evidence.explain(trial, caught, trial.rules.broken, error)
-    trial.recording = None
-    guesses = evidence.explain(trial, caught, trial.rules.broken, error).causes
-    output = str(error), *facts, *loop, *causes
-    return Finding(step, trial.test, message_of(error), (*loop, *guesses), is_failure=True, output=output)
+    found = evidence.explain(trial, caught, error)
+    output = str(error), *found.facts, *loop, *found.causes
+    return Finding(step, trial.test, message_of(error), (*loop, *found.causes), is_failure=True, output=output)
 
 
 def in_fork(items: Iterator[T]) -> list[T]:

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Any
 
-from labwatch.facts.state_index import StateIndex, is_constant, is_opaque
+from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
+from labwatch.findings.finding import CONTEXT, STALL, TIMING, Finding, detects
+from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
@@ -14,10 +17,17 @@ MAX_LINES = 3  # the failing line and its callers, whose fields count as used
 MAX_FIELDS_TEXT = 300  # characters
 
 
-def state_at_exception(state: StateIndex) -> Iterator[Fact]:
-    raised = state.recording.raised
-    if raised is None:
-        return
+@detects("exception", CONTEXT, explains=(TIMING,))
+def exception(trial: AnyTrial) -> Iterator[Finding]:
+    """A line of the solution has raised the exception that ended the trial. The failure's message shows it."""
+    error, state = trial.evidence.error, trial.state
+    if error and state and state.recording.raised:
+        yield Finding(facts=list(_state_at(state, state.recording.raised, error.text)), explains=(STALL,))
+    elif error and error.line and trial.evidence.source.has_file(error.line.file):
+        yield Finding()
+
+
+def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fact]:
     owner, origin, variables = raised.owner, raised.origin, raised.variables[0]
     used, by_callers = state.code.variables_read(origin.stack[0]), []
     for line in origin.stack[1:MAX_LINES]:
@@ -34,21 +44,23 @@ def state_at_exception(state: StateIndex) -> Iterator[Fact]:
     own, others = (state.changes_before(owner, of, raised.changes) for of in (used, by_callers))
     changes = [*own, *sorted(others, key=lambda change: -change.time)]
     changes = sorted((c for c in changes if not is_opaque(c.new) and c.field != "me"), key=is_constant)
-    yield from _missing_fields(state, owner, raised, used)
+    if error.startswith("AttributeError"):
+        yield from _missing_fields(state, owner, raised, used)
     yield from state.facts(changes[:2])
-    yield from map(state.decided, filter(None, [state.decision_before(owner, origin, raised.changes)]))
+    if decision := state.decision_before(owner, origin, raised.changes):
+        yield state.decided(decision)
     yield from state.facts(change for change in changes[2:] if not is_constant(change))
 
 
-def _missing_fields(state: StateIndex, owner: Owner, raised: Raise, used: Sequence[Variable]) -> Iterator[Fact]:
-    """For an AttributeError: the lines that assign the missing field, none of which had run."""
-    error, fields = state.trial.evidence.error, state.fields(owner, raised.changes)
-    for name, *_ in used if error and error.text.startswith("AttributeError") else ():
+def _missing_fields(state: StateIndex[Any], owner: Owner, raised: Raise, used: Sequence[Variable]) -> Iterator[Fact]:
+    """The lines that assign a missing field, none of which had run."""
+    fields = state.fields(owner, raised.changes)
+    for name, *_ in used:
         if name not in fields and (lines := state.code.writers((name,))):
             yield Fact(raised.origin.time, owner, f"had no field {name} yet, which is assigned", (lines[0],))
 
 
-def _describe_fields(state: StateIndex, raised: Raise, used: Sequence[Variable]) -> str:
+def _describe_fields(state: StateIndex[Any], raised: Raise, used: Sequence[Variable]) -> str:
     """Describe the server's fields: first those that are used, then those that have changed, then the others."""
     if raised.owner is not None:
         fields = state.fields(raised.owner, raised.changes)
@@ -70,7 +82,7 @@ def _describe(variables: Sequence[tuple[str, Value]]) -> str:
     return ", ".join(parts)
 
 
-def _request(state: StateIndex, raised: Raise) -> str:
+def _request(state: StateIndex[Any], raised: Raise) -> str:
     """Describe the request that the thread handles or has sent: its class ends in Args, or it has a reply beside it."""
     for variables in reversed(raised.variables):
         objects = [value for value in variables.values() if isinstance(value, Object)]

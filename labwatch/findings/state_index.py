@@ -9,32 +9,34 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
+from typing import Any, Generic
 
-from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.model.trial_index import TrialIndex
+from labrpc.harness.wording import counted
 from labwatch import journal as j
+from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact, describe_change, describe_place
+from labwatch.messages import decoded, sent_fields
 from labwatch.source.code import Code, Variable
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
+from labwatch.trial_model import Call, CallType, TrialModel
 
 MAX_STEP = 0.005  # s between two changes of a Step
 MAX_VALUES = 3  # fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
-SHOWN_FIELDS = ("Term", "PrevLogIndex", "PrevLogTerm", "LastLogIndex", "LastLogTerm", "LastIncludedIndex")
 
 Decisions = Mapping[tuple[str, int], list[Decision]]  # by file and line
 
 
 @dataclass(eq=False)
-class Step:
+class Step(Generic[CallType]):
     """Changes that one thread has made in one owner at once, usually while it held the lock."""
 
     owner: Owner
-    handling: RaftCall | None  # the request, if the thread is in its handler
-    answered: RaftCall | None  # the thread's last Call, if that has returned a reply
+    handling: CallType | None  # the request, if the thread is in its handler
+    answered: CallType | None  # the thread's last Call, if that has returned a reply
     changes: list[Change] = field(default_factory=list)
 
     def of(self, *variables: Variable) -> list[Change]:
@@ -58,14 +60,14 @@ def concerns(change: Change, *variables: Variable) -> bool:
     return False
 
 
-class StateIndex:
+class StateIndex(Generic[CallType]):
     """A recording and the journal of the same run. A position is an index into the recording's changes."""
 
-    def __init__(self, recording: Recording, trial: TrialIndex) -> None:
+    def __init__(self, recording: Recording, trial: TrialModel[CallType, Any], evidence: Evidence) -> None:
         self.recording = recording
         self.trial = trial
-        self.source = trial.source.whole
-        self.events = {event.number: event for event in trial.evidence.journal.events}
+        self.source = evidence.source
+        self.events = {event.number: event for event in evidence.journal.events}
         self.failure = next((event for event in self.events.values() if isinstance(event, j.Failed)), None)
         self.end = self.failure.time if self.failure else trial.end  # s
         self.position = {change: n for n, change in enumerate(recording.changes)}
@@ -89,10 +91,10 @@ class StateIndex:
         return Code(self.source)
 
     @functools.cached_property
-    def steps(self) -> list[Step]:
-        """The steps of all Rafts, in order, without those of Make."""
-        steps: list[Step] = []
-        last: dict[Owner, Step] = {}
+    def steps(self) -> list[Step[CallType]]:
+        """The steps of all servers, in order, without those that make a server."""
+        steps: list[Step[CallType]] = []
+        last: dict[Owner, Step[CallType]] = {}
         for change in self.recording.changes:
             if change.owner.part != "server" or change.is_initial:
                 continue
@@ -103,7 +105,7 @@ class StateIndex:
             step.changes.append(change)
         return steps
 
-    def calls_at(self, origin: Origin) -> tuple[RaftCall | None, RaftCall | None]:
+    def calls_at(self, origin: Origin) -> tuple[CallType | None, CallType | None]:
         """Return a Step's `handling` and `answered`."""
         events = self._rpc_events[origin.ident]
         before = bisect_right(events, origin.event, key=lambda event: event.number)
@@ -155,7 +157,7 @@ class StateIndex:
         changes = self.changes[owner]
         return changes[: bisect_right(changes, position - 1, key=self.position.__getitem__)]
 
-    def raft_of(self, event: j.OfServer) -> Owner:
+    def owner_of(self, event: j.OfServer) -> Owner:
         return Owner("server", event.server, event.incarnation)
 
     # --- facts ---
@@ -190,6 +192,15 @@ class StateIndex:
         if not origin.stack and (start := self.start_of(origin)):
             text += f"; the thread was started {describe_place(start.stack)}"
         return Fact.at(origin, owner, text)
+
+    def last_save(self, owner: Owner, until: float) -> j.Saved | None:
+        saves = reversed(self.trial.servers[owner.server].saves)
+        return next((e for e in saves if e.incarnation == owner.incarnation and e.time <= until), None)
+
+    def save(self, saved: j.Saved, text: str) -> Iterator[Fact]:
+        """Describe a save with the line that made it, if that was recorded."""
+        if origin := self.recording.origins.get(saved.number):
+            yield self.action(origin, self.owner_of(saved), text)
 
     def start_of(self, origin: Origin) -> Origin | None:
         """Where the solution started the thread of an origin; None if the lab did."""
@@ -241,32 +252,35 @@ class StateIndex:
         found = next((d for d in reversed(decisions[first:last]) if d.line.function in helpers), None)
         return found if found and self.code.variables_read(found.line) else None
 
-    def decision_to_refuse(self, call: RaftCall) -> Decision | None:
+    def decision_to_refuse(self, call: Call, *, has_refused: bool) -> Decision | None:
         """The decision that kept a handler from the lines that accept a request, or else its last one."""
         decisions = self.decisions_in_handler(call)
-        accepting = self.accepting_lines(call) if call.yes is False else []
+        accepting = self.accepting_lines(call) if has_refused else []
         blocking = self._obstacle(accepting, {decision.line[:2]: [decision] for decision in decisions}, 0)
         leaving = [decision for decision in decisions if decision.outcome and self.code.leaves(decision.line)]
         return next(reversed(leaving or blocking or decisions), None)
 
-    def accepting_lines(self, call: RaftCall) -> list[Line]:
-        """The lines that set Success or VoteGranted in the reply to a request."""
-        keys = call.method.reply.keys
-        return self.code.writers((str(keys.get("success") or keys.get("votegranted")),))
+    def accepting_lines(self, call: Call) -> list[Line]:
+        """The lines that set the first flag in the reply to a request, which usually says whether it was accepted."""
+        flag = next((f.name for f in sent_fields(call.sent.request.reply_type) if f.default is False), None)
+        return self.code.writers((flag,)) if flag else []
 
     def with_reason(self, change: Change, until: float = math.inf) -> Iterator[Fact]:
         """A field's last change up to a time, the decision behind it, and the newest change that went into that."""
         yield self.last_fact(change, until)
         if decision := self.decision_behind(change):
             handled = next((step.handling for step in self.steps if change in step.changes), None)
-            yield from islice(self.with_inputs(decision, f"got {describe_request(handled)}; " if handled else ""), 2)
+            yield from islice(self.with_inputs(decision, f"got {quote_request(handled)}; " if handled else ""), 2)
 
-    def decisions_in_handler(self, call: RaftCall) -> list[Decision]:
+    def changes_in_handler(self, call: Call) -> list[Change]:
+        return [change for step in self.steps if step.handling is call for change in step.changes]
+
+    def decisions_in_handler(self, call: Call) -> list[Decision]:
         origin = self.recording.origins.get(call.began.number) if call.began else None
         if call.began is None or origin is None:
             return []
         first, last = call.began.number, self._handler_ends.get(call.sent.call, math.inf)
-        decisions = self.decisions[self.raft_of(call.began)]
+        decisions = self.decisions[self.owner_of(call.began)]
         return [d for d in decisions if d.ident == origin.ident and first <= d.event < last]
 
     def stalled(self, owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf) -> Iterator[Fact]:
@@ -287,10 +301,10 @@ class StateIndex:
         helpers = {helper for line in before for helper in self.code.helpers(line)}
         by_time = sorted((decision for (decision,) in last.values()), key=lambda decision: decision.time)
         in_helpers = [d for d in by_time if self.source.outside_lambda(d.line).function in helpers]
-        waiting = [
-            decision for decision in in_helpers[-1:] if self.code.is_wait(decision.line) and not decision.outcome
-        ]
-        for decision in self._obstacle(lines, last, MAX_CALLERS) or waiting:
+        decision = next(iter(self._obstacle(lines, last, MAX_CALLERS)), None)
+        if decision is None and in_helpers and self.code.is_wait(in_helpers[-1].line) and not in_helpers[-1].outcome:
+            decision = in_helpers[-1]
+        if decision:
             yield from self.with_inputs(decision, after=" when it was last tested")
 
     def _obstacle(self, lines: Iterable[Line], recent: Decisions, depth: int) -> list[Decision]:
@@ -314,18 +328,24 @@ class StateIndex:
         if line is not None and since <= time <= until:
             values = self.describe_values(owner, [variable], self.position_at(time))
             yield Fact(time, owner, f"kept {values[0] if values else '.'.join(variable)} as it was", (line,))
-            yield from map(self.decided, filter(None, [self.decision_in_helper(owner, line, time)]))
+            if decision := self.decision_in_helper(owner, line, time):
+                yield self.decided(decision)
         else:
             yield from self.stalled(owner, writers, since, until)
 
 
-def describe_request(call: RaftCall) -> str:
-    """Name a request with its terms and indices, as in "RequestVote(Term=3, LastLogIndex=5, ...) of server 1"."""
-    numbers = ((name, getattr(call.args, name.lower())) for name in SHOWN_FIELDS)
-    fields = [f"{name}={value}" for name, value in numbers if value is not None]
-    if call.entries:
-        fields.append("1 entry" if len(call.entries) == 1 else f"{len(call.entries)} entries")
-    return f"{call.sent.request.method.rpartition('.')[2]}({', '.join(fields)}) of server {call.sent.server}"
+def quote_request(call: Call) -> str:
+    """Quote the numbers and lists of a request, as in "Copy(Version=3, Keys: 2 items) of server 1"."""
+    request = call.sent.request
+    args = decoded(request.args, request.args_type)
+    shown = []
+    for name in (f.name for f in sent_fields(request.args_type)):
+        value = args.get(name) if isinstance(args, dict) else None
+        if type(value) is int:
+            shown.append(f"{name}={value}")
+        elif type(value) is list and value:
+            shown.append(f"{name}: {counted(len(value), 'item')}")
+    return f"{request.method.rpartition('.')[2]}({', '.join(shown)}) of server {call.sent.server}"
 
 
 def is_opaque(value: Value) -> bool:

@@ -12,36 +12,45 @@ from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.apply_messages import receipts_in
-from labrun.labs.lab2.facts.progress import LAST_PHASE
-from labrun.labs.lab2.model.trial_index import ServiceEvidence
+from labrun.labs.lab2.diagnoses.progress import LAST_PHASE, WITHOUT_STATE
+from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
-from labwatch.facts.state_index import StateIndex, is_constant
 from labwatch.findings.fact import Fact
+from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.state_index import StateIndex, is_constant
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
 
 LOST = "no longer contains"
 
-
-def facts_of_service(state: StateIndex, evidence: ServiceEvidence) -> Iterator[Fact]:
-    service = ServiceIndex(state.trial, evidence)
-    if state.trial.evidence.failure not in ("no return", "no progress"):
-        yield from _wrong_result(state, service)
-    elif any(call.sent.time > state.end - LAST_PHASE for call in state.trial.calls_of("append")):  # there is a leader
-        for operation in [o for o in service.operations if o.returned == math.inf][:1]:
-            if service.applied_entries(operation) or not service.entries(operation):  # otherwise the Raft is stuck
-                yield from _follow(state, service, operation)
+State = StateIndex[RaftCall]
 
 
-def _wrong_result(state: StateIndex, service: ServiceIndex) -> Iterator[Fact]:
+@detects("failed operation", STALL)
+def failed_operation(service: ServiceIndex) -> Iterator[Finding]:
+    """An operation has a wrong result, or hangs although the Raft works."""
+    state, evidence = service.trial.state, service.trial.evidence
+    if state and evidence.error and evidence.failure not in WITHOUT_STATE:
+        follow = _hanging_operation if evidence.is_hang else _wrong_result
+        if facts := list(follow(state, service)):
+            yield Finding(facts=facts)
+
+
+def _hanging_operation(state: State, service: ServiceIndex) -> Iterator[Fact]:
+    has_leader = any(call.sent.time > state.end - LAST_PHASE for call in service.trial.calls_of("append"))
+    operation = next((o for o in service.operations if o.returned == math.inf), None)
+    if has_leader and operation and (service.applied_entries(operation) or not service.entries(operation)):
+        yield from _follow(state, service, operation)
+
+
+def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
     """Follow the write that a Get contradicts, at the server that has answered the Get."""
-    contradiction = first_contradiction(service.evidence.history)
+    contradiction = first_contradiction(service.harness.history)
     answer = service.answer(contradiction.get) if contradiction else None
     if contradiction is None or answer is None:
-        wrong = (service.evidence.unexpected_key, service.evidence.wrong_key)
         finished = [o for o in service.operations if o.returned <= state.end]
-        for operation in ([o for o in finished if o.key in wrong] or finished)[-1:]:
-            yield from _follow(state, service, operation)
+        if suspects := [o for o in finished if o.key in service.wrong_keys] or finished:
+            yield from _follow(state, service, suspects[-1])
         return
     get, write, kind = contradiction
     effects = list(_effects(state, answer.server, write, get.returned)) if kind != "replaced" else []
@@ -56,17 +65,17 @@ def _wrong_result(state: StateIndex, service: ServiceIndex) -> Iterator[Fact]:
         yield from _follow(state, service, get)
 
 
-def _snapshot_without(state: StateIndex, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
+def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
     """The first snapshot that stands for a write's entry. A server that has lost the value may have restored it."""
     index = min((entry.index for entry in service.applied_entries(write)), default=math.inf)
-    made = [e for known in state.trial.servers.values() for e in known.made_snapshots if e.index >= index]
+    made = [e for known in service.trial.servers.values() for e in known.made_snapshots if e.index >= index]
     first = min(made, key=lambda event: event.number, default=None)
     if first is not None and (origin := state.recording.origins.get(first.number)):
         text = f"made the first snapshot that covers entry {index}, up to index {first.index}"
         yield state.action(origin, Owner("service", first.server, first.incarnation), text)
 
 
-def _effects(state: StateIndex, server: int, write: Operation, until: float) -> Iterator[Fact]:
+def _effects(state: State, server: int, write: Operation, until: float) -> Iterator[Fact]:
     """The changes after which a server's value for the key contained the write's value more or less often."""
     counts: dict[str, int] = {}  # by field
     changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
@@ -98,15 +107,14 @@ def _text(value: Value) -> str:
     return value if isinstance(value, str) else "".join(map(_text, parts))
 
 
-def _follow(
-    state: StateIndex, service: ServiceIndex, operation: Operation, server: int | None = None
-) -> Iterator[Fact]:
+def _follow(state: State, service: ServiceIndex, operation: Operation, server: int | None = None) -> Iterator[Fact]:
     """An operation's command, its execution at a server (by default the one that took it), and how it ended."""
     entries = service.applied_entries(operation) or service.entries(operation) or service.unrecognised(operation)
     last = service.answer(operation)
     numbers = _numbers_in(last) if last else set()
     is_regular = any(entry.committed <= operation.returned < math.inf for entry in entries)
-    for entry in entries[-1:]:
+    if entries:
+        entry = entries[-1]
         origin = state.recording.origins.get(entry.took.number)
         owner = Owner("service", entry.took.server, entry.took.incarnation)
         if origin is not None:
@@ -116,29 +124,30 @@ def _follow(
         if origin is not None and (not is_regular or operation.kind == "Get"):
             yield from map(state.decided, _later_decisions(state, owner, origin)[-1:])
     if last is not None:
-        yield from _decision_without_start(state, last) if not entries else ()
+        if not entries:
+            yield from _decision_without_start(state, last)
         facts = _facts_of_clerk(state, last, with_decision=not is_regular)
         yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
 
 
-def _decision_without_start(state: StateIndex, call: ClerkCall) -> Iterator[Fact]:
+def _decision_without_start(state: State, call: ClerkCall) -> Iterator[Fact]:
     """The last decision of a handler of this method while the server had the request."""
     decisions = [d for d in state.recording.decisions if d.owner[:2] == ("service", call.server)]
     during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]
     threads = [d.ident for d in during if d.line.function == call.method.rpartition(".")[2]]
-    for decision in [decision for decision in during if [decision.ident] == threads[-1:]][-1:]:
+    if threads:
+        decision = next(decision for decision in reversed(during) if decision.ident == threads[-1])
         yield from islice(state.with_inputs(decision), 2)
 
 
-def _facts_of_clerk(state: StateIndex, call: ClerkCall, *, with_decision: bool) -> Iterator[Fact]:
+def _facts_of_clerk(state: State, call: ClerkCall, *, with_decision: bool) -> Iterator[Fact]:
     """The clerk's last decision in an operation, and its last change of each field that went into a request."""
     clerk, operation = Owner("clerk", call.clerk, 1), call.operation
     decisions = [d for d in state.decisions[clerk] if operation.called <= d.time <= operation.returned + CLOCK_SKEW]
-    yield from map(state.decided, decisions[-1:] if with_decision else ())
-    changing, sent = (
-        {c.field for c in state.changes[clerk] if not c.is_initial},
-        {0, *_numbers_in(call)},
-    )  # 0 is not sent
+    if decisions and with_decision:
+        yield state.decided(decisions[-1])
+    changing = {change.field for change in state.changes[clerk] if not change.is_initial}
+    sent = {0, *_numbers_in(call)}  # 0 is not sent
     changes = (c for c in state.changes[clerk] if c.time <= call.sent + CLOCK_SKEW and c.field in changing)
     newest = {change.field: change for change in changes}
     yield from state.facts(change for change in newest.values() if type(change.new) is int and change.new in sent)
@@ -148,7 +157,7 @@ def _numbers_in(call: ClerkCall) -> set[int]:
     return {value for value in fields_of(call.args).values() if type(value) is int}
 
 
-def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
+def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
     """Show how a service handled an entry: its decision whether to execute the entry, and the fields that it changed.
 
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
@@ -173,7 +182,8 @@ def _execution(state: StateIndex, server: int, index: int, numbers: set[int]) ->
     blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
     reading = [d for d in guarding if state.code.variables_read(d.line)]
     stored = [change for change in changes if _is_store(change)]
-    for decision in reading[-1:] if stored else blocking[:1] or guarding[-1:]:
+    candidates = reversed(reading) if stored else iter(blocking or reversed(guarding))
+    if decision := next(candidates, None):
         yield state.decided(decision, f"received entry {index}; ")
         inputs = state.between(owner, state.code.variables_read(decision.line), 0.0, decision.time)
         inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
@@ -187,7 +197,7 @@ def _is_store(change: Change) -> bool:
     return isinstance(change.new, str) and any(isinstance(step, Key) for step in change.path)
 
 
-def _later_decisions(state: StateIndex, owner: Owner, origin: Origin) -> list[Decision]:
+def _later_decisions(state: State, owner: Owner, origin: Origin) -> list[Decision]:
     """The decisions of a handler after it has called Start, until its thread calls Start again."""
     again = (o.time for o in state.recording.origins.values() if o.ident == origin.ident and o.time > origin.time)
     until, functions = next(again, math.inf), {line.function for line in origin.stack}

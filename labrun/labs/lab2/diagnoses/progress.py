@@ -10,24 +10,35 @@ from collections.abc import Iterator
 from itertools import islice
 
 from labrun.labs.lab2.apply_messages import puts_in
-from labrun.labs.lab2.facts.lost_state import Variables, last_save
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.variables import Name
-from labwatch.facts.state_index import StateIndex, concerns, describe_request, is_constant
 from labwatch.findings.fact import Fact
+from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
 
 LAST_PHASE = 1.5  # s before the failure, in which the stages are examined
 SETTLING_TIME = 0.3  # s that a stage may take
+WITHOUT_STATE = ("too slow", "snapshot too large")  # kinds of failures that no change of a field explains
 
 
-class Progress:
+@detects("stalled stage", STALL)
+def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
+    """The test has failed in a way that says nothing more, or with a wrong result that no wrong step explains."""
+    evidence = trial.evidence
+    has_own_facts = evidence.failure == "no return" and trial.serves_the_test  # that message has threads and lines
+    if trial.state and evidence.error and evidence.failure not in WITHOUT_STATE and not has_own_facts:
+        yield Finding(facts=list(_LastPhase(trial, trial.state).facts()))
+
+
+class _LastPhase:
     """The last phase of a trial."""
 
-    def __init__(self, state: StateIndex, variables: Variables) -> None:
-        self._state, self._trial, self._variables = state, state.trial, variables
-        servers = state.trial.servers
+    def __init__(self, trial: TrialIndex, state: StateIndex[RaftCall]) -> None:
+        self._state, self._trial, self._variables = state, trial, trial.variables
+        servers = trial.servers
         faults = (time for known in servers.values() for time, _ in known.connected)
         self._since = max([0.0, state.end - LAST_PHASE, *(t for t in faults if t < state.end - SETTLING_TIME)])
         self._connected = {
@@ -37,7 +48,7 @@ class Progress:
         }
         self._calls = [
             call
-            for call in state.trial.calls.values()
+            for call in trial.calls.values()
             if self._since <= call.sent.time <= state.end and {call.sent.server, call.sent.to} <= self._connected.keys()
         ]
 
@@ -67,7 +78,7 @@ class Progress:
             for change in self._state.last_changes(self._connected[leaders[-1]], [self._variables["role"]]):
                 yield from self._state.with_reason(change)
         elif leaders:  # it sends nothing
-            yield from self._stuck_before(self._connected[leaders[-1]], "AppendEntries", "role")
+            yield from self._sends_nothing(self._connected[leaders[-1]], "role")
         elif not votes:
             yield from self._stuck(max(self._connected.values(), key=self._last_activity), "term", "timer", "role")
         elif won := [r for r in elections if r[0].sent.time < settled and sum(bool(c.yes) for c in r) >= majority]:
@@ -75,39 +86,46 @@ class Progress:
         elif refused := [call for call in votes if call.yes is False]:
             best = max(refused, key=lambda c: (c.args.lastlogterm or 0, c.args.lastlogindex or 0, c.sent.time))
             yield from islice(self._refusal(best), 4)
-            yield from self._last(self._state.raft_of(best.sent), "timer", "term", until=best.sent.time + 0.01)
+            yield from self._last(self._state.owner_of(best.sent), "timer", "term", until=best.sent.time + 0.01)
         else:
             yield from self._new_election(votes)
 
     def _winner_does_not_lead(self, requests: list[RaftCall]) -> Iterator[Fact]:
         """Show how a candidate handled the votes of a majority."""
         state, role = self._state, self._variables["role"]
-        winner, since = state.raft_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
+        winner, since = state.owner_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
         until = since + SETTLING_TIME
         yield from self._last(winner, "role", until=until)
         yield from islice(state.unchanged(winner, role, since, until), 3)
         steps = [step for step in state.steps if step.answered in requests]
-        yield from state.facts(steps[-1].changes if steps else ())
+        if steps:
+            yield from state.facts(steps[-1].changes)
 
     def _last_activity(self, owner: Owner) -> float:
-        return max((decision.time for decision in self._state.decisions[owner][-1:]), default=0.0)
+        decisions = self._state.decisions[owner]
+        return decisions[-1].time if decisions else 0.0
 
     def _new_election(self, votes: list[RaftCall]) -> Iterator[Fact]:
         """How the last election began, and when the candidate had last changed its timer and role."""
-        candidate, time = self._state.raft_of(votes[-1].sent), votes[-1].sent.time
-        for began in self._state.last_changes(candidate, [self._variables["term"]], time):
-            yield from self._state.facts([began])
-            yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
-            heard = [c for c, at in self._trial.received("append") if at.server == candidate.server and at.time < time]
-            for call in heard[-1:]:
-                text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
-                since = call.began.time if call.began else time
-                yield Fact(since, candidate, text)
-                leader, sending = self._state.raft_of(call.sent), self._trial.source.calls("AppendEntries")
-                deposed = self._state.between(leader, [self._variables["role"]], since, time)
-                until = deposed[0].time - 0.001 if deposed else time
-                yield from islice(self._state.stalled(leader, sending, since + 0.01, until), 1)
-            yield from map(self._state.decided, filter(None, [self._state.decision_behind(began)]))
+        state = self._state
+        candidate, time = state.owner_of(votes[-1].sent), votes[-1].sent.time
+        began = next(iter(state.last_changes(candidate, [self._variables["term"]], time)), None)
+        if began is None:
+            return
+        yield from state.facts([began])
+        yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
+        if heard := [
+            (c, e) for c, e in self._trial.received("append") if e.server == candidate.server and e.time < time
+        ]:
+            call, arrival = heard[-1]
+            text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
+            yield Fact(arrival.time, candidate, text)
+            leader = state.owner_of(call.sent)
+            deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
+            until = deposed[0].time - 0.001 if deposed else time
+            yield from islice(state.stalled(leader, self._trial.call_sites("append"), arrival.time + 0.01, until), 1)
+        if decision := state.decision_behind(began):
+            yield state.decided(decision)
 
     # --- replication ---
 
@@ -120,7 +138,7 @@ class Progress:
             calls = [c for c in self._calls if (c.sent.server, c.sent.to) == (leader.server, follower.server)]
             answered = [call for call in calls if call.delivered and call.kind != "vote"]
             if not calls:
-                yield from self._stuck_before(leader, "AppendEntries", "role")
+                yield from self._sends_nothing(leader, "role")
                 return
             if answered and not any(call.yes and call.last >= wanted for call in answered):
                 link = (c for c in trial.calls_of("append") if (c.term, c.sent.to) == (newest.term, follower.server))
@@ -144,16 +162,18 @@ class Progress:
         state, next_index, log = self._state, self._variables["next"], self._variables["log"]
         steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
         moves = [(c, s.answered) for s in steps for c in s.of(next_index) if _may_concern(c.path, follower.server)]
-        yield from state.facts(change for change, _ in moves[-1:])
+        move, cause = moves.pop() if moves else (None, None)
+        if move:
+            yield from state.facts([move])
         if call.yes is not True:
             yield from islice(self._refusal(call), 3)
-        for _, cause in moves[-1:]:
-            is_progress = cause is not None and (cause.kind == "install" or (cause.yes and cause.entries))
-            if cause and is_progress and not any(step.handling is cause and step.of(log) for step in state.steps):
-                yield from islice(self._refusal(cause), 1)  # the leader went on, though the follower stored nothing
-        if not moves or moves[-1][0].time < self._since:
+        is_progress = cause is not None and (cause.kind == "install" or (cause.yes and cause.entries))
+        if cause and is_progress and not any(concerns(change, log) for change in state.changes_in_handler(cause)):
+            yield from islice(self._refusal(cause), 1)  # the leader went on, though the follower stored nothing
+        if move is None or move.time < self._since:
             yield from islice(state.unchanged(leader, next_index, self._since), 2)
-        yield from state.facts(change for change, _ in moves[-2:-1])
+        if moves:
+            yield from state.facts([moves[-1][0]])
         yield from self._last(leader, "log", "match", "base")
 
     def _not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
@@ -163,7 +183,7 @@ class Progress:
             yield from self._stuck(owner, "commit", "log")
             return
         yield from self._last(owner, "commit", "applied")
-        for put in [put for put in puts_in(state.recording) if put.owner == owner][-1:]:
+        if put := next((put for put in reversed(puts_in(state.recording)) if put.owner == owner), None):
             text = f"put its last message on applyCh, with index {value_text(put.index)}"
             yield state.action(put.origin, owner, text)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
@@ -172,20 +192,21 @@ class Progress:
 
     def _refused_start(self, leader: Owner) -> Iterator[Fact]:
         decisions = [d for d in self._state.decisions[leader] if d.line.function == "Start" and d.time >= self._since]
-        for decision in [d for d in decisions[-1:] if d.outcome and self._state.code.leaves(d.line)]:
-            yield from self._state.with_inputs(decision)
+        if decisions and decisions[-1].outcome and self._state.code.leaves(decisions[-1].line):
+            yield from self._state.with_inputs(decisions[-1])
 
     # --- parts ---
 
     def _refusal(self, call: RaftCall) -> Iterator[Fact]:
         """The decisive condition in a handler, with the request's numbers."""
         verb = "refused" if call.yes is False else "answered"
-        if decision := self._state.decision_to_refuse(call):
-            yield from self._state.with_inputs(decision, f"{verb} {describe_request(call)}; ")
+        if decision := self._state.decision_to_refuse(call, has_refused=call.yes is False):
+            yield from self._state.with_inputs(decision, f"{verb} {quote_request(call)}; ")
 
     def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:
         changes = self._state.last_changes(owner, [self._variables[name] for name in names], until)
-        yield from (self._state.last_fact(change, until) for change in changes[:1])
+        if changes:
+            yield self._state.last_fact(changes[0], until)
         yield from self._state.facts(change for change in changes[1:] if not is_constant(change))
 
     def _stuck(self, owner: Owner, name: Name, *others: Name) -> Iterator[Fact]:
@@ -194,9 +215,9 @@ class Progress:
         yield from islice(self._state.unchanged(owner, self._variables[name], self._since), 3)
         yield from self._last(owner, *others)
 
-    def _stuck_before(self, owner: Owner, method: str, *others: Name) -> Iterator[Fact]:
-        """The condition that keeps a server from sending an RPC."""
-        yield from islice(self._state.stalled(owner, self._trial.source.calls(method), self._since), 4)
+    def _sends_nothing(self, owner: Owner, *others: Name) -> Iterator[Fact]:
+        """The condition that keeps a server from sending AppendEntries."""
+        yield from islice(self._state.stalled(owner, self._trial.call_sites("append"), self._since), 4)
         yield from self._last(owner, *others)
 
 
@@ -204,18 +225,23 @@ def _may_concern(path: tuple[object, ...], peer: int) -> bool:
     return Key(peer) in path or not any(isinstance(step, Key) for step in path)
 
 
-def log_not_trimmed(state: StateIndex, variables: Variables) -> Iterator[Fact]:
+@detects("untrimmed log", STALL)
+def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
+    """The test has failed because a log is too large."""
+    if trial.state and trial.evidence.failure == "log too large":
+        yield Finding(facts=list(_last_snapshot(trial, trial.state)))
+
+
+def _last_snapshot(trial: TrialIndex, state: StateIndex[RaftCall]) -> Iterator[Fact]:
     """For the server with the largest saved state: what its last call of Snapshot did, or what keeps it from one."""
-    servers = {server: known for server, known in state.trial.servers.items() if known.saves}
-    server = max(servers, key=lambda server: servers[server].saves[-1].state)
-    owner = Owner("server", server, len(servers[server].starts))
-    made = [e for e in servers[server].made_snapshots if e.time <= state.end]
-    since = made[-1].time if made else 0.0
-    service = owner._replace(part="service")
-    yield from state.stalled(service, state.source.uses("Snapshot"), max(since, state.end - LAST_PHASE))
-    for decision in [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end][-1:]:
-        yield state.decided(decision, f"was given a snapshot up to index {made[-1].index}; " if made else "")
-    trims = [c for c in state.changes[owner] if concerns(c, variables["log"]) and c.start is not None and c.old]
-    yield from state.facts(trims[-1:] or state.last_changes(owner, [variables["log"]]))
-    yield from state.facts(state.last_changes(owner, [variables["base"]]))
-    yield from last_save(state, owner, state.end)
+    saved = max((known.saves[-1] for known in trial.servers.values() if known.saves), key=lambda saved: saved.state)
+    owner, log = state.owner_of(saved), trial.field("log")
+    made = next((e for e in reversed(trial.servers[saved.server].made_snapshots) if e.time <= state.end), None)
+    since = max(made.time if made else 0.0, state.end - LAST_PHASE)
+    yield from state.stalled(owner._replace(part="service"), state.source.uses("Snapshot"), since)
+    if decisions := [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end]:
+        yield state.decided(decisions[-1], f"was given a snapshot up to index {made.index}; " if made else "")
+    trims = [c for c in state.changes[owner] if concerns(c, log) and c.start is not None and c.old]
+    yield from state.facts(trims[-1:] or state.last_changes(owner, [log]))
+    yield from state.facts(state.last_changes(owner, [trial.field("base")]))
+    yield from state.save(saved, f"saved {saved.state} bytes")

@@ -1,0 +1,117 @@
+"""Diagnoses of too many RPCs: which requests are the surplus, and which Call sends them."""
+
+from __future__ import annotations
+
+import itertools
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from labrpc.harness.wording import named_servers, time_of
+from labrun.labs.lab2.diagnoses import pointers
+from labrun.labs.lab2.diagnoses.common import by_link
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
+from labwatch.findings.finding import DEFECT, FLOOD, STALL, Finding, detects
+from labwatch.source import Line
+
+IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
+SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.
+MAX_SHORT_GAPS = 50  # on a busy machine, the RPCs of a correct Raft may pile up, and then leave together
+MAX_RPCS_PER_COMMAND = 4  # in addition
+
+ANNOUNCEMENTS = "that only brought a new LeaderCommit, which can wait for the next entry or heartbeat"
+REPETITIONS = "with entries that were all sent before: repeat them after a refusal, or with the next heartbeat"
+HEARTBEATS = "that brought nothing new: the lab allows about ten a second to each follower"
+TO_ITSELF = "to itself: leave out the server's own number"
+
+
+@detects(FLOOD, DEFECT, explains=("surplus RPCs",))
+def flood(trial: TrialIndex) -> Iterator[Finding]:
+    """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
+
+    The gaps between the RPCs count, because standstills of the machine lower their mean rate.
+    """
+    links: dict[tuple[int, int], list[RaftCall]] = defaultdict(list)
+    for call in trial.calls.values():
+        links[call.sent.server, call.sent.to].append(call)
+    allowed = MAX_SHORT_GAPS + MAX_RPCS_PER_COMMAND * len(trial.accepted)
+    for (sender, receiver), calls in links.items():
+        quick = sum(later.sent.time - earlier.sent.time < SHORT_GAP for earlier, later in itertools.pairwise(calls))
+        if quick > max(len(calls) / 2, allowed):
+            gaps = f"{quick} RPCs within {1000 * SHORT_GAP:.0f} ms of the one before"
+            found = _describe(trial, calls)
+            said = f"server {sender} sent server {receiver} {gaps}"
+            yield replace(found, observation=f"{said}; {found.observation}" if found.observation else said)
+
+
+@detects("surplus RPCs", DEFECT, explains=(STALL,))
+def surplus_rpcs(trial: TrialIndex) -> Iterator[Finding]:
+    """The test has counted too many RPCs, or too many bytes in those with entries."""
+    if trial.evidence.failure == "RPC bytes":
+        yield Finding(events=[call.sent for call in trial.calls.values() if call.entries])
+    elif calls := _counted(trial):
+        yield _describe(trial, calls)
+
+
+def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:
+    """Describe the most frequent kind of request, apart from those that bring new entries."""
+    events = [call.sent for call in calls]
+    groups: dict[tuple[str, str], list[RaftCall]] = defaultdict(list)  # by method and purpose
+    for call, purpose in _purposes(trial, calls):
+        groups[call.sent.request.method.rpartition(".")[2], purpose].append(call)
+    if not groups:
+        return Finding(events=events)
+    (method, purpose), surplus = max(groups.items(), key=lambda group: len(group[1]))
+    what = f"{method} from {named_servers({call.sent.server for call in surplus})} {purpose}".strip()
+    said = f"{len(surplus)} of the {len(calls)} RPCs since {time_of(calls[0].sent)} were {what}"
+    return Finding(said, events=events, places=_places(trial, surplus[0].kind, method, purpose))
+
+
+def _counted(trial: TrialIndex) -> list[RaftCall]:
+    """The Calls that the failed check has counted; none if the test has failed in another way."""
+    if trial.evidence.failure == "RPCs for election":
+        since = 0.0
+    elif trial.evidence.failure not in ("RPCs for entries", "RPCs while idle"):
+        return []
+    elif trial.evidence.failure == "RPCs while idle" or not trial.accepted:
+        since = trial.end - IDLE_TIME
+    else:  # since the check for a leader before the last attempt. Each attempt has another term
+        first = next(took for took in trial.accepted if took.term == trial.accepted[-1].term)
+        since = max((time for time, *_ in trial.servers[first.server].states if time <= first.time), default=0.0)
+    return [call for call in trial.calls.values() if call.began and call.began.time >= since]
+
+
+def _purposes(trial: TrialIndex, calls: Iterable[RaftCall]) -> Iterator[tuple[RaftCall, str]]:
+    """The Calls that bring no new entry, each with words that say what it brings; "" if that is unknown."""
+    is_readable = all(trial.has_field("append", name) for name in ("prevlogindex", "entries", "leadercommit"))
+    appends = []
+    for call in calls:
+        if call.sent.to == call.sent.server:
+            yield call, TO_ITSELF
+        elif call.kind == "append" and is_readable:
+            appends.append(call)
+        else:
+            yield call, ""
+    for link in by_link(appends):
+        # In the order in which the leader has made them: their threads may send them in another one.
+        link.sort(key=lambda call: (call.last, call.commit))
+        last = commit = 0
+        for call in link:
+            # Each new leader must send a first heartbeat. If there are many of these, the elections are the surplus.
+            if call is not link[0] and not (call.entries and call.last > last):
+                yield call, ANNOUNCEMENTS if call.commit > commit else REPETITIONS if call.entries else HEARTBEATS
+            last, commit = max(last, call.last), max(commit, call.commit)
+
+
+def _places(trial: TrialIndex, kind: str, method: str, purpose: str) -> list[Line]:
+    """The Call of a method, and the functions that lead there."""
+    if kind not in HANDLERS:
+        return trial.places.calls(method)
+    line = trial.call_site(kind)
+    if line and purpose == ANNOUNCEMENTS:
+        setters = pointers.leader_setters(trial, "commit")
+        ways = (trial.places.way_from(setter, line) for setter in setters)
+        return [line, *next((way[:1] for way in ways if len(way) > 1), setters)]
+    return pointers.way_to_call(trial, kind)

@@ -1,0 +1,81 @@
+"""The model that Raft's detectors get: the history of a trial, its evidence, and the places in the Raft's source."""
+
+from __future__ import annotations
+
+import ast
+import functools
+from collections.abc import Hashable, Iterator
+from typing import cast
+
+from labrun.labs.lab2.apply_messages import puts_in
+from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
+from labrun.labs.lab2.model.history import HANDLERS, History
+from labrun.labs.lab2.model.message_fields import kind_of
+from labrun.labs.lab2.places import Places
+from labrun.labs.lab2.variables import Name, Variables, find_variables
+from labrun.labs.lab2.variables.behaviour import observe
+from labwatch import journal as j
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.examined_trial import ExaminedTrial
+from labwatch.findings.fact import Fact
+from labwatch.source import Line
+from labwatch.source.code import Variable
+
+
+class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
+    """A trial of Rafts. A `kind` of RPC is a key of HANDLERS."""
+
+    serves_the_test = True  # whether the harness reads applyCh, and not a service of the student
+
+    def __init__(self, evidence: Evidence) -> None:
+        super().__init__(evidence.journal.events)
+        self.examine(evidence)
+
+    @functools.cached_property
+    def variables(self) -> Variables:
+        return find_variables(self.source, observe(self.state, self.elections) if self.state else None)
+
+    @functools.cached_property
+    def places(self) -> Places:
+        return Places(self.source, self.variables)
+
+    def method(self, kind: str) -> str:
+        """The solution's name for an RPC: the one that it has sent, or one in its source that the rules accept."""
+        sent = (call.sent.request.method for call in self.calls_of(kind))
+        texts = (node.value for node in self.source.likeliest(self.source.nodes(ast.Constant)))
+        written = (text for text in texts if isinstance(text, str) and "." in text and kind_of(text) == kind)
+        return (next(sent, None) or next(written, HANDLERS[kind])).rpartition(".")[2]
+
+    def handler(self, kind: str) -> Line | None:
+        return self.source.head(self.method(kind))
+
+    def call_sites(self, kind: str) -> list[Line]:
+        return self.places.calls(self.method(kind))
+
+    def call_site(self, kind: str) -> Line | None:
+        return next(iter(self.call_sites(kind)), None)
+
+    # --- for the code that knows no protocol ---
+
+    def field(self, variable: str) -> Variable:
+        return self.variables[cast(Name, variable)]
+
+    def writers(self, variable: str) -> list[Line]:
+        return self.places.setters(cast(Name, variable))
+
+    def action(self, event: j.OfServer) -> Iterator[Fact]:
+        """Describe the `put` of a message that has come out of applyCh."""
+        if self.state is None or not isinstance(event, j.Applied | j.AppliedSnapshot):
+            return
+        is_snapshot = isinstance(event, j.AppliedSnapshot)
+        message = self.state.owner_of(event), event.index, is_snapshot
+        earlier = (put for put in reversed(puts_in(self.state.recording)) if put.origin.event < event.number)
+        if put := next((put for put in earlier if (put.owner, put.index, put.is_snapshot) == message), None):
+            what = f"a snapshot up to index {event.index}" if is_snapshot else f"entry {event.index}"
+            yield self.state.action(put.origin, put.owner, f"thread {put.origin.thread!r} put {what} on applyCh")
+
+    def round_of(self, call: RaftCall) -> Hashable:
+        return super().round_of(call), call.term
+
+    def is_refusal(self, call: RaftCall) -> bool:
+        return call.yes is False

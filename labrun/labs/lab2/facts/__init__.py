@@ -1,1 +1,0 @@
-"""The facts behind the failures of a Raft."""

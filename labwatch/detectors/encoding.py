@@ -1,0 +1,91 @@
+"""Detectors of mistakes in encoding: the complaints of labgob, and the exceptions of decoders."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.finding import DEFECT, PITFALL, Finding, detects
+from labwatch.messages import sent_fields
+from labwatch.source import code_patterns
+
+END_OF_DATA = ("labgob: no more data", "EOFError: Ran out of input", "Expecting value: line 1 column 1 (char 0)")
+"""Parts of the errors that labgob, pickle and json raise for empty data."""
+
+
+@detects("decodes empty data", PITFALL)
+def decoded_empty_state(trial: AnyTrial) -> Iterator[Finding]:
+    """A decoder found no data before any server had saved or sent anything."""
+    error = trial.evidence.error
+    if error is None or trial.calls or any(known.saves for known in trial.servers.values()):
+        return
+    if any(text in error.text for text in END_OF_DATA):
+        yield Finding(
+            f"{error.line or 'the solution'} decodes saved data at the first start of a server, when the saved state "
+            "and the snapshot are empty: decode them only if they are not empty"
+        )
+
+
+@detects("decodes None", PITFALL)
+def decoded_none(trial: AnyTrial) -> Iterator[Finding]:
+    """labgob found None where the solution had asked for another type."""
+    error = trial.evidence.error
+    if error and (found := re.search(r"labgob: cannot decode (.+?): Expected .*, got `null` - at `\$`$", error.text)):
+        line = error.line or "the solution"
+        yield Finding(f"the value that {line} decodes was saved as None: write `Decode({found[1]} | None)`")
+
+
+@detects("decodes dicts", PITFALL)
+def decoded_dicts(trial: AnyTrial) -> Iterator[Finding]:
+    """The solution decoded a bare `list` and then used its elements as objects."""
+    if any("'dict' object has no attribute" in error for error in trial.errors):
+        for line in code_patterns.bare_decodes(trial.evidence.source):
+            advice = "name the class of its items, as in `Decode(list[Entry])`"
+            yield Finding(f"Decode(list) at {line} returns a list of dicts: {advice}", blamed=line)
+
+
+@detects("field without a type", PITFALL)
+def untyped_field(trial: AnyTrial) -> Iterator[Finding]:
+    """A dataclass has an assignment without annotation, and an object was given that attribute, or not constructed."""
+    for line, cls, name, default in code_patterns.untyped_fields(trial.evidence.source):
+        undeclared = any((c.cls, c.field) == (cls, name) for c in trial.evidence.complaints)
+        if undeclared or any(f"{cls}() " in e or f"{cls}.__init__() " in e for e in trial.errors):
+            yield Finding(
+                f"{cls}.{name} has no type at {line}, so it is no field of the dataclass and is not sent: write "
+                f"`{name}: {type(default).__name__} = {default!r}`"
+            )
+
+
+@detects("unsent field", DEFECT)
+def undeclared_field(trial: AnyTrial) -> Iterator[Finding]:
+    """labgob warned about a private field, or about an attribute that the message's class does not declare."""
+    for kind, cls, field, _ in trial.evidence.complaints:
+        if kind == "private":
+            yield Finding(f"{field} of {cls} begins with _, so it is not sent")
+        elif kind == "undeclared":
+            line = trial.evidence.source.first(trial.evidence.source.sets(field))
+            said = f"{field} is set{f' at {line}' if line else ''}, but {cls} declares no such field, so it is not sent"
+            declared = _declared_fields(trial, cls)
+            yield Finding(f"{said} (there are {', '.join(declared)})" if declared else said)
+
+
+def _declared_fields(trial: AnyTrial, name: str) -> list[str]:
+    requests = (call.sent.request for call in trial.calls.values())
+    classes = (cls for request in requests for cls in (request.args_type, request.reply_type) if cls.__name__ == name)
+    return [field.name for field in sent_fields(next(classes, object))]
+
+
+@detects("reused reply", DEFECT)
+def reused_reply(trial: AnyTrial) -> Iterator[Finding]:
+    """labgob decoded a reply into an object that already held values. That matters most if it hides a refusal."""
+    reused = [complaint for complaint in trial.evidence.complaints if complaint.kind == "used"]
+    if not reused:
+        return
+    refusals = [call.sent.request.reply_type.__name__ for call in trial.calls.values() if trial.is_refusal(call)]
+    complaint = max(reused, key=lambda complaint: refusals.count(complaint.cls))
+    yield Finding(
+        f"the reply object of the Call at {complaint.line} was used before: {complaint.cls}.{complaint.field} already "
+        "held a value when the reply arrived. False and 0 are not sent, so old values stay: make a new reply for each "
+        "Call"
+    )

@@ -1,0 +1,57 @@
+"""Detectors that read the recorded fields, whatever they mean."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
+
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.fact import MAX_FACTS, Fact
+from labwatch.findings.finding import CONTEXT, STALL, Finding, detects
+from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
+from labwatch.state.recording import Alias, Change
+from labwatch.state.values import Path, path_text
+
+
+@detects("shared object", CONTEXT)
+def shared_object(trial: AnyTrial) -> Iterator[Finding]:
+    """Two fields, two servers or two items of a list had an object in common, which was then changed."""
+    if trial.state is None:
+        return
+    for alias in trial.state.recording.aliases:
+        (one, path), (other, other_path) = alias.first, alias.second
+        are_fields = all(isinstance(step, str) for step in (*path, *other_path))
+        if (are_fields or path[:-1] == other_path[:-1]) and _was_changed(trial.state, alias):
+            text = f"{path_text(path)} and {path_text(other_path)} are one object"
+            if one != other:
+                text = f"{path_text(other_path)} is the same object as {path_text(path)} of {one}"
+            if alias.is_of_class:
+                text += ", an attribute of the class"
+            yield Finding(facts=[Fact.at(alias.origin, other, text)])
+
+
+def _was_changed(state: StateIndex[Any], alias: Alias) -> bool:
+    """Whether one execution of a line has changed something at both places."""
+    one, other = (
+        {c.origin for c in state.changes[owner] if c.path[: len(path)] == path and not _replaces(c, path)}
+        for owner, path in (alias.first, alias.second)
+    )
+    return any(alias.origin.time <= origin.time for origin in (one & other) - {alias.origin})
+
+
+def _replaces(change: Change, path: Path) -> bool:
+    return change.path == path and change.start is None
+
+
+@detects("last changes", STALL)
+def last_changes(trial: AnyTrial) -> Iterator[Finding]:
+    """Nothing tells which fields matter, so show the ones that changed last before the failure, each once."""
+    state = trial.state
+    if state is None or trial.evidence.error is None:
+        return
+    newest: dict[object, Change] = {}
+    for change in reversed(state.recording.changes_until(state.end)):
+        if not (is_constant(change) or is_opaque(change.new) or type(change.new) is float):  # a float is mostly a time
+            newest.setdefault((change.owner[:2], change.field), change)
+    yield Finding(facts=list(state.facts(islice(newest.values(), MAX_FACTS))))

@@ -1,0 +1,86 @@
+"""Detectors of Python pitfalls: patterns (labwatch.source.code_patterns) whose effect the trial shows."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterator
+
+import labgob
+from labrpc.harness.wording import named_servers, time_of
+from labwatch.detectors.locks import stuck_requests
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.finding import PITFALL, Finding, detects
+from labwatch.messages import sent_fields
+from labwatch.source import code_patterns
+from labwatch.trial_model import Call
+
+MAX_ROUND = 0.02  # s between the first and the last request of a round
+
+
+@detects("lost reply", PITFALL)
+def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
+    """All replies of a method arrived empty, and its handler returns its reply or assigns a new one."""
+    replies: dict[str, list[bytes]] = defaultdict(list)
+    for call in trial.calls.values():
+        if call.delivered and sent_fields(call.sent.request.reply_type):
+            replies[call.sent.request.method.rpartition(".")[2]].append(call.delivered.reply)
+    for name, of_method in replies.items():
+        for line, action in code_patterns.lost_replies(trial.source, name):
+            if not any(map(labgob.decode_plain, set(of_method))):
+                yield Finding(
+                    f"{name} {action} at {line}, which the caller never sees, and its {len(of_method)} replies arrived "
+                    "empty: set the fields of the reply that the handler receives",
+                    blamed=line,
+                )
+
+
+@detects("late binding", PITFALL)
+def late_binding(trial: AnyTrial) -> Iterator[Finding]:
+    """A server sent the same request to one peer several times and never to others, from a function in a loop."""
+    binding = next(code_patterns.late_bindings(trial.source), None)
+    if binding is None:
+        return
+    line, variable = binding
+    rounds: dict[Hashable, list[Call]] = defaultdict(list)
+    for call in trial.calls.values():
+        rounds[trial.round_of(call)].append(call)
+    for calls in rounds.values():
+        first = calls[0].sent
+        burst = [call for call in calls if call.sent.time < first.time + MAX_ROUND]
+        [((to, _), times)] = Counter((call.sent.to, call.sent.request.args) for call in burst).most_common(1)
+        missing = set(range(trial.n)) - {first.server} - {call.sent.to for call in calls}
+        if first.server >= 0 and times > 1 and missing:  # a client need not call all servers
+            yield Finding(
+                f"at {time_of(first)} server {first.server} sent {times} of {len(burst)} "
+                f"{first.request.method.rpartition('.')[2]} requests to server {to} and none to "
+                f"{named_servers(missing)}: the function at {line} reads `{variable}` when it runs, after the loop has "
+                "changed it; pass it as an argument",
+                blamed=line,
+            )
+
+
+@detects("called target", PITFALL)
+def called_target(trial: AnyTrial) -> Iterator[Finding]:
+    """A function made a Call with a lock held, because the solution called it instead of passing it to a thread."""
+    call = trial.evidence.locked_call
+    if call is None:
+        return
+    for line, function in code_patterns.called_targets(trial.evidence.source):
+        if call.line.function.rpartition(".")[2] == function:
+            yield Finding(
+                f"the thread at {line} does not run {function}: `target={function}(...)` calls it at once, with "
+                f"{' and '.join(call.held)} held. Write `target={function}, args=(...)`",
+                blamed=line,
+            )
+
+
+@detects("unreleased lock", PITFALL)
+def unreleased_lock(trial: AnyTrial) -> Iterator[Finding]:
+    """From some time on the handlers of a server did not return, and a function returns without releasing a lock."""
+    for lock, acquired, left in code_patterns.unreleased_locks(trial.source):
+        if stuck := stuck_requests(trial):
+            yield Finding(
+                f"from {time_of(stuck[0].began)} on, handlers of server {stuck[0].sent.to} did not return; "
+                f"{left.function} acquires {lock} at {acquired}, and returns without releasing it at {left}",
+                blamed=left,
+            )

@@ -1,0 +1,40 @@
+"""All that a run knows about a trial, for the detectors."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from labrpc.harness.failures import FailureKind
+    from labrpc.harness.threads import ThreadFacts
+    from labwatch.findings.finding import Finding
+    from labwatch.journal import Journal
+    from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
+    from labwatch.state.recording import Recording
+
+
+@dataclass
+class Evidence:
+    """The journal of a trial, the source of its solutions, and what the run's watchers have seen."""
+
+    journal: Journal
+    source: Source
+    recording: Recording | None = None
+    of_rules: Sequence[Finding] = ()  # the findings of the lab's rules
+    error: Raised | None = None  # None if the test has passed
+    failure: FailureKind = ""  # of the error
+    threads: Sequence[ThreadFacts] = ()  # of the solution, when the test failed
+    locked_call: CallSite | None = None
+    self_deadlocks: Sequence[SelfDeadlock] = ()
+    complaints: Sequence[Complaint] = ()  # of labgob
+    holds_messages: bool = False  # whether the test has held messages, as a hunt does
+    has_busy_loop: bool = False  # whether a loop of the solution never waits
+    standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
+    harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
+
+    @property
+    def is_hang(self) -> bool:
+        """Whether the test has failed because it waited in vain."""
+        return self.failure in ("no return", "no progress")

@@ -1,0 +1,86 @@
+"""The model that detectors get: the calls and servers of a trial, together with its evidence.
+
+A lab derives its own model from ExaminedTrial, and overrides the methods that depend on its protocol.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Hashable, Iterator, Mapping
+from typing import Any, TypeVar
+
+from labwatch import journal as j
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import StateIndex
+from labwatch.source import Line, Source
+from labwatch.source.code import Variable
+from labwatch.trial_model import Call, CallType, PlainModel, Server, ServerType, TrialModel
+
+EventType = TypeVar("EventType", bound=j.OfServer)
+
+
+class ExaminedTrial(TrialModel[CallType, ServerType]):
+    """A mixin for the model of a finished trial. A subclass is constructed from Evidence, and calls `examine`."""
+
+    def examine(self, evidence: Evidence) -> None:
+        self.evidence = evidence
+        if evidence.error is not None:
+            self.errors.insert(0, evidence.error.text)
+
+    @property
+    def source(self) -> Source:
+        """The source of the servers that make the model's Calls."""
+        return next(iter(self.evidence.source.pieces), self.evidence.source)
+
+    @functools.cached_property
+    def state(self) -> StateIndex[CallType] | None:
+        """The changes of fields, if they were recorded."""
+        recording = self.evidence.recording
+        return StateIndex(recording, self, self.evidence) if recording else None
+
+    def events_of(self, server: int, *kinds: type[EventType]) -> list[EventType]:
+        return [event for event in self._by_server[server] if isinstance(event, kinds)]
+
+    @functools.cached_property
+    def _by_server(self) -> Mapping[int, list[j.OfServer]]:
+        found: dict[int, list[j.OfServer]] = {server: [] for server in self.servers}
+        for event in j.before_clean_up(self.evidence.journal.events):
+            if isinstance(event, j.OfServer) and not isinstance(event, j.OfCall):
+                found.setdefault(event.server, []).append(event)
+        return found
+
+    def handler_of(self, call: Call) -> Line | None:
+        return self.source.head(call.sent.request.method.rpartition(".")[2])
+
+    # --- what depends on the protocol ---
+
+    def field(self, variable: str) -> Variable:
+        """The field that holds a variable of a Finding, or () if it is unknown."""
+        return ()
+
+    def writers(self, variable: str) -> list[Line]:
+        """The lines that assign a variable of a Finding, one for each function."""
+        return []
+
+    def action(self, event: j.OfServer) -> Iterator[Fact]:
+        """Describe what a server did in one of the lab's own events, with the line that did it."""
+        return iter(())
+
+    def round_of(self, call: CallType) -> Hashable:
+        """A key that is equal for the Calls with which a server may mean to reach all of its peers."""
+        return call.sent.request.method, call.sent.server, call.sent.incarnation
+
+    def is_refusal(self, call: CallType) -> bool:
+        return False
+
+
+AnyTrial = ExaminedTrial[Any, Any]
+
+
+class PlainTrial(PlainModel, ExaminedTrial[Call, Server]):
+    """A trial whose protocol is unknown."""
+
+    def __init__(self, evidence: Evidence) -> None:
+        super().__init__(evidence.journal.events)
+        self.examine(evidence)

@@ -1,0 +1,27 @@
+"""The lines that follow the message of a failure."""
+
+from __future__ import annotations
+
+import traceback
+from dataclasses import dataclass
+from pathlib import Path
+
+
+@dataclass(frozen=True)
+class Explanation:
+    facts: tuple[str, ...] = ()  # in the order of time
+    causes: tuple[str, ...] = ()  # the most telling one first
+    kinds: tuple[str, ...] = ()  # of the causes
+
+
+def no_cause(error: Exception) -> str:
+    return f"unknown, because a diagnosis failed; {_ask_to_report(error)}"
+
+
+def no_facts(error: Exception) -> str:
+    return f"no changes of fields are shown; {_ask_to_report(error)}"
+
+
+def _ask_to_report(error: Exception) -> str:
+    place = traceback.extract_tb(error.__traceback__)[-1]
+    return f"please report this internal error: {error!r} at {Path(place.filename).name}:{place.lineno}"

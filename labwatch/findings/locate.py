@@ -1,0 +1,129 @@
+"""Find the code behind a Finding: the recorded changes that led to its events, and the functions that make them.
+
+Each generator yields the most telling facts first, because only a few are shown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from typing import Any, NamedTuple
+
+from labwatch import journal as j
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import Finding
+from labwatch.findings.senders import busiest_senders
+from labwatch.findings.state_index import StateIndex, is_constant, quote_request, variable_of
+from labwatch.source import Line
+from labwatch.source.code import Variable
+from labwatch.source.lines import distinct
+from labwatch.state.recording import Change, Owner
+from labwatch.trial_model import Call
+
+MAX_LIKELY_FIELDS = 2
+
+
+class Action(NamedTuple):
+    """What a server did in an event. For a reply that arrives, this is the action of the handler that made it."""
+
+    event: j.OfServer
+    owner: Owner
+    time: float  # s, when the action ended
+    handled: Call | None
+
+
+def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
+    """Return the finding's own places, or else the handlers in its events and the writers of its main variable."""
+    if finding.places:
+        return distinct(finding.places)
+    calls = (trial.calls.get(event.call) for event in reversed(finding.events) if isinstance(event, j.Began | j.Ended))
+    handlers = [trial.handler_of(call) for call in calls if call]
+    writers = trial.writers(finding.variables[0]) if finding.variables else []
+    return distinct([*handlers, *writers])
+
+
+def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
+    """Yield the facts behind a finding; none without a recording."""
+    state = trial.state
+    if state is None:
+        return
+    yield from finding.facts
+    actions = [_action_in(state, event) for event in finding.events if isinstance(event, j.OfServer)]
+    if actions and not finding.variables and all(isinstance(event, j.Sent) for event in finding.events):
+        yield from busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
+    elif actions:
+        fields = list(filter(None, map(trial.field, finding.variables))) or _likely_fields(trial, state, actions)
+        yield from _changes_behind(trial, state, actions, fields)
+
+
+def _action_in(state: StateIndex[Any], event: j.OfServer) -> Action:
+    call = state.trial.calls.get(event.call) if isinstance(event, j.Began | j.Ended | j.Delivered) else None
+    if call and call.began:
+        return Action(event, state.owner_of(call.began), call.handled or event.time, call)
+    return Action(event, state.owner_of(event), event.time, None)
+
+
+def _likely_fields(trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Action]) -> list[Variable]:
+    """The last fields that the handlers in some actions have changed, if possible for the last action's function."""
+    changes = [change for action in actions if action.handled for change in state.changes_in_handler(action.handled)]
+    written = dict.fromkeys(variable_of(change) for change in reversed(changes) if type(change.new) is not float)
+    lines = (fact.stack[0] for fact in _describe(trial, state, actions[-1]) if fact.stack)
+    used = {field for line in lines for field in state.code.variables_in_function(line)}
+    return sorted(written, key=lambda field: field not in used)[:MAX_LIKELY_FIELDS]
+
+
+def _changes_behind(
+    trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Action], fields: Sequence[Variable]
+) -> Iterator[Fact]:
+    """Show how the fields came to have their values in the last action, and then which ones they had in the first."""
+    first, context, last = actions[0], actions[1:-1], actions[-1]
+    main, others = fields[:1], fields[1:]
+    yield from _describe(trial, state, last)
+    for action in context:
+        yield from _describe(trial, state, action)
+        if action.handled:
+            yield from _work_of_handler(state, action.handled, fields)
+
+    newest = state.last_changes(last.owner, fields, last.time)
+    instances = [owner for owner in state.changes if owner[:2] == last.owner[:2]]
+    between = [change for owner in instances for change in state.between(owner, main, first.time, last.time)]
+    if newest:
+        if newest[0].time < first.time and isinstance(last.event, j.Sent):
+            yield from state.facts([newest[0]])  # the first action should have changed it
+            yield from islice(state.unchanged(last.owner, fields[0], first.time, last.time), 1)
+        decreases = filter(_is_decrease, [*newest, *between])
+        yield from state.with_reason(min(decreases, key=state.position.__getitem__, default=newest[0]), last.time)
+    yield from _describe(trial, state, first)
+    yield from state.facts(change for change in newest if not is_constant(change))
+
+    yield from state.facts(state.last_changes(first.owner, main, first.time))
+    yield from state.facts([*between[:1], *reversed(between[-3:])])
+    yield from state.facts(c for c in state.last_changes(first.owner, others, first.time) if not is_constant(c))
+
+
+def _describe(trial: AnyTrial, state: StateIndex[Any], action: Action) -> Iterator[Fact]:
+    if isinstance(action.event, j.Saved):
+        yield from state.save(
+            action.event, f"saved {action.event.state} bytes, and a snapshot of {action.event.snapshot}"
+        )
+    else:
+        yield from trial.action(action.event)
+
+
+def _work_of_handler(state: StateIndex[Any], call: Call, fields: Sequence[Variable]) -> Iterator[Fact]:
+    """The first condition on the main field that held in a handler, or else its last check; and the field's changes."""
+    decisions = state.decisions_in_handler(call)
+    names = {field[0] for field in fields[:1]}
+    looks = [d for d in decisions if any(read[0] in names for read in state.code.variables_read(d.line))]
+    guards = {at[:2] for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
+    checks = (decision for decision in reversed(decisions) if decision in looks or decision.line[:2] in guards)
+    if decisive := next((decision for decision in looks if decision.outcome), None) or next(checks, None):
+        yield state.decided(decisive, f"got {quote_request(call)}; ")
+    yield from state.facts(change for change in state.changes_in_handler(call) if change.field in names)
+
+
+def _is_decrease(change: Change) -> bool:
+    """Whether a number in a field has decreased. Most numbers of a protocol only grow."""
+    is_field = len(change.path) == len(variable_of(change))
+    return is_field and type(change.old) is int and type(change.new) is int and change.new < change.old

@@ -1,0 +1,65 @@
+"""Turn the findings of a lab's detectors into the lines that follow the message of a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TypeVar
+
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.explanation import Explanation, no_cause, no_facts
+from labwatch.findings.fact import as_lines
+from labwatch.findings.finding import Detector, Family, Finding
+from labwatch.findings.locate import functions_of, locate
+from labwatch.source.lines import describe
+
+MAX_CAUSES = 3
+MAX_FUNCTIONS = 4  # that one cause names; more of them would point nowhere
+
+Trial = TypeVar("Trial", bound=AnyTrial)
+
+
+def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
+    """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
+    findings = list(without_consequences(trial, detectors))
+    shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
+    try:
+        facts = as_lines(fact for finding in findings for fact in locate(finding, trial))
+    except Exception as e:
+        facts = [no_facts(e)]
+    causes = (word(finding, trial) for finding in shown)
+    return Explanation(tuple(facts), tuple(causes), tuple(finding.kind for finding in shown))
+
+
+def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:
+    """Yield the first finding of each detector, unless it follows from an earlier one.
+
+    A detector does not run if its whole kind or family is explained.
+    """
+    explained: set[str | Family] = set()
+    for detector in detectors:
+        if explained.isdisjoint((detector.kind, detector.family)):
+            finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
+            if finding is not None:
+                yield finding
+                explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
+
+
+def _run(detector: Detector[Trial], trial: Trial) -> Iterator[Finding]:
+    try:
+        yield from detector(trial)
+    except Exception as e:
+        yield Finding(no_cause(e), kind="internal error", family=Family.CONTEXT)
+
+
+def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
+    return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
+
+
+def word(finding: Finding, trial: AnyTrial) -> str:
+    """Say what was observed, ask the finding's question, and name the functions to look at."""
+    text = f"{finding.observation}: {finding.question}" if finding.question else finding.observation
+    if not _has_happened(finding, trial):
+        text += f"{'' if text.endswith('?') else '.'} Does that line run?"
+    if functions := describe(functions_of(finding, trial)[:MAX_FUNCTIONS]):
+        text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
+    return text
