@@ -75,7 +75,7 @@ def _judge_overload(run: TrialRun, error: BaseException) -> bool:
 def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequence[Event]) -> bool:
     if run.findings.busy_loop or run.findings.self_deadlocks or kind_of(error) in WRONG_RESULTS:
         return True
-    if cause_of(error) == "lab" and not any(isinstance(e, Sent) for e in events):
-        return True  # no server even tried to reach another one
     rules = run.check_rules()
+    if rules and cause_of(error) == "lab" and not any(isinstance(e, Sent) and e.server >= 0 for e in events):
+        return True  # the servers of a protocol with rules call each other unasked, and none has even tried
     return bool(rules and rules.failing)

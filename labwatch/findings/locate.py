@@ -88,14 +88,14 @@ def _changes_behind(
     newest = state.last_changes(last.owner, fields, last.time)
     instances = [owner for owner in state.changes if owner[:2] == last.owner[:2]]
     between = [change for owner in instances for change in state.between(owner, main, first.time, last.time)]
+    yield from state.facts(change for change in newest if not is_constant(change))
     if newest:
         if newest[0].time < first.time and isinstance(last.event, j.Sent):
-            yield from state.facts([newest[0]])  # the first action should have changed it
+            # The first action should have changed the field.
             yield from islice(state.unchanged(last.owner, fields[0], first.time, last.time), 1)
         decreases = filter(_is_decrease, [*newest, *between])
         yield from state.with_reason(min(decreases, key=state.position.__getitem__, default=newest[0]), last.time)
     yield from _describe(trial, state, first)
-    yield from state.facts(change for change in newest if not is_constant(change))
 
     yield from state.facts(state.last_changes(first.owner, main, first.time))
     yield from state.facts([*between[:1], *reversed(between[-3:])])

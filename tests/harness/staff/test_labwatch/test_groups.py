@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from labrun.labs import DEFAULT_LAB
 from labrun.watchers.rule_check import RuleCheck
 from labsim import World
 from labwatch import Journal, Monitor
@@ -23,7 +24,7 @@ def run_two_groups(first, second) -> tuple[Journal, RuleCheck]:
     """Let two groups of three Rafts elect their leaders, and then disconnect each server for a while."""
     world = World("two groups", fresh=[*LAB, BROKEN], limit=60.0)
     journal = Journal(world.now)
-    rules = RuleCheck(journal, "TestGroups2A", virtual=True).follow()
+    rules = RuleCheck(journal, DEFAULT_LAB, durable=False, virtual=True).follow()
 
     def test():
         makers = [world.load(f"solution{n}", file).Make for n, file in enumerate((first, second))]
