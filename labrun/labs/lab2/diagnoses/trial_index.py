@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import re
 from collections.abc import Hashable, Iterator
 from typing import cast
 
@@ -20,6 +21,8 @@ from labwatch.findings.examined_trial import ExaminedTrial
 from labwatch.findings.fact import Fact
 from labwatch.source import Line
 from labwatch.source.code import Variable
+
+METHOD = re.compile(r"\w+\.\w+")  # as Call expects it
 
 
 class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
@@ -41,10 +44,12 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
 
     def method(self, kind: str) -> str:
         """The solution's name for an RPC: the one that it has sent, or one in its source that the rules accept."""
-        sent = (call.sent.request.method for call in self.calls_of(kind))
-        texts = (node.value for node in self.source.likeliest(self.source.nodes(ast.Constant)))
-        written = (text for text in texts if isinstance(text, str) and "." in text and kind_of(text) == kind)
-        return (next(sent, None) or next(written, HANDLERS[kind])).rpartition(".")[2]
+        if call := next(self.calls_of(kind), None):
+            return call.sent.request.method.rpartition(".")[2]
+        texts = {node: node.value for node in self.source.nodes(ast.Constant) if isinstance(node.value, str)}
+        named = (node for node, text in texts.items() if METHOD.fullmatch(text) and kind_of(text) == kind)
+        written = self.source.likeliest(named)
+        return texts[written[0]].rpartition(".")[2] if written else HANDLERS[kind]
 
     def handler(self, kind: str) -> Line | None:
         return self.source.head(self.method(kind))

@@ -33,9 +33,9 @@ from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
 from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
+from staff.support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from staff.support.observed_trial import observe_trial
 from staff.support.paths import SOLUTIONS
-from staff.test_labwatch.test_raft_rules import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from staff.tools.check_causes import Diagnosed, diagnose, read, verdict
 
 
@@ -498,10 +498,12 @@ def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
 
 
 @pytest.mark.parametrize(
-    ("bound", "previous", "found"), [("", 6, True), ("", 16, False), ("    nextIndex[i] = 1\n", 6, False)]
+    ("bound", "previous", "found"), [("", 6, True), ("", 16, False), ("    self.nextIndex[i] = 1\n", 6, False)]
 )
 def test_index_error_after_a_step_back_names_the_line(tmp_path: Path, bound: str, previous: int, found: bool) -> None:
-    (tmp_path / "a.py").write_text(f"def back(nextIndex, i):\n    nextIndex[i] -= 10\n{bound}")
+    (tmp_path / "a.py").write_text(
+        f"def AppendEntries(self, i):\n    self.nextIndex[i] -= 10\n{bound}    self.nextIndex = []\n"
+    )
     said = list(next_index_below_1(refusing([previous], ["IndexError: list index"], [tmp_path / "a.py"])))
     assert ["a.py:2 subtracts 10 from nextIndex" in text.observation for text in said] == [True] * found
 

@@ -17,9 +17,9 @@ from labwatch.findings.evidence import Evidence
 from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
+from staff.support.fake_raft_trial import FakeTrial, PlainReply, appending
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
 from staff.support.renamed_messages import Naming
-from staff.test_labwatch.test_raft_rules import FakeTrial, PlainReply, appending
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -16,10 +16,10 @@ from labgrade.results.texts import describe_test
 from labrun.record import Cause
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial
 from labrun.trials.world_trial import no_output
 from labwatch.findings.explanation import Explanation
 from staff.support.paths import SOLUTIONS
-from staff.test_labwatch.test_recorder import trial_of
 from support.solutions import solutions
 
 MARK = "  # the mistake"
@@ -39,9 +39,8 @@ def edit(file: Path, old: str, new: str) -> int:
 
 def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
     for seed in range(1, 9):
-        trial = trial_of(raft, test, paper=True)
-        trial.seed = seed
-        trial.solutions = solutions(raft, service)
+        file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
+        trial = VirtualTrial(solutions(raft, service), file, test, seed, lambda line: None, paper=True)
         try:
             with no_output():
                 trial.run()
@@ -228,7 +227,7 @@ SLOW = ("removed entries", "a cleared vote", "a refused vote", "a wait that retu
 
 
 @pytest.mark.parametrize(
-    "mistake", [pytest.param(name, marks=[pytest.mark.release] * (name in SLOW)) for name in MISTAKES]
+    "mistake", [pytest.param(name, marks=pytest.mark.release) if name in SLOW else name for name in MISTAKES]
 )
 def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
     old, new, test, fact = MISTAKES[mistake]

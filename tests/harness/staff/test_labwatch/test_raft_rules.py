@@ -27,60 +27,11 @@ from raft.raft import (
     RequestVoteArgs,
     RequestVoteReply,
 )
+from staff.support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending, apply_snapshot
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
 from staff.support.paths import SOLUTIONS
-from support import fake_trial
 
 RIGHT = SOLUTIONS / "right"
-
-
-@dataclass
-class PlainReply:
-    """A reply to AppendEntries with the fields of Figure 2."""
-
-    Term: int = 0
-    Success: bool = False
-
-
-class FakeTrial(fake_trial.FakeTrial):
-    """A trial whose events a test chooses, and the rules check."""
-
-    def __init__(self, *, durable: bool = True, virtual: bool = True, servers: int = 3) -> None:
-        super().__init__(servers)
-        self._monitor = Monitor(durable=durable, virtual=virtual)
-        self._monitor.see(self.journal.events)
-        self.journal.listen(self._monitor.see)
-
-    def vote(self, candidate: int, voter: int, term: int, last: tuple[int, int] = (0, 0), **how: Any) -> None:
-        """`last`: term and index of the candidate's last entry."""
-        args = RequestVoteArgs(term, candidate, last[1], last[0])
-        self.call(candidate, voter, args, RequestVoteReply(term, True), **how)
-
-    def append(
-        self, leader: int, to: int, term: int, prev: int = 0, entries: str = "", commit: int = 0, **how: Any
-    ) -> None:
-        """Send entries such as "1a 2b", which gives their terms and commands."""
-        self.call(leader, to, appending(leader, term, prev, entries, commit), PlainReply(term, True), **how)
-
-    @property
-    def monitor(self) -> Monitor:
-        """The monitor, after it has received all events."""
-        self.journal.catch_up()
-        assert not self.journal.failures, self.journal.failures
-        return self._monitor
-
-    @property
-    def broken(self) -> list[str]:
-        return [broken.message for broken in self.monitor.broken]
-
-    @property
-    def rules(self) -> list[str]:
-        return [broken.rule for broken in self.monitor.broken]
-
-
-def appending(leader: int, term: int, prev: int = 0, entries: str = "", commit: int = 0) -> AppendEntriesArgs:
-    log = [LogEntry(int(entry[0]), entry[1]) for entry in entries.split()]
-    return AppendEntriesArgs(term, leader, prev, 0 if prev == 0 else 1, log, commit)
 
 
 @pytest.fixture
@@ -533,12 +484,6 @@ def test_start_may_return_after_its_entry_was_sent(trial: FakeTrial) -> None:
     assert trial.rules == ["two commands"]
 
 
-@dataclass
-class AppendEntriesAfterSnapshot(AppendEntriesArgs):
-    Round: int = 0
-    Base: int = 0  # tells from where PrevLogIndex counts
-
-
 @pytest.mark.parametrize("leader", [0, 2], ids=["made the snapshot", "installed it, by a message with other names"])
 @pytest.mark.parametrize("base", [0, 1], ids=["end of the snapshot", "index of the first entry"])
 def test_previous_index_may_count_from_the_snapshot(led_trial: FakeTrial, leader: int, base: int) -> None:
@@ -928,11 +873,6 @@ def test_follower_may_apply_an_entry_only_if_a_majority_has_it(servers: int, rul
     trial.append(0, 1, 1, entries="1a")
     trial.apply(1, 1, "a")
     assert trial.rules == rules
-
-
-def apply_snapshot(trial: FakeTrial, server: int, index: int, data: bytes = b"s") -> None:
-    message = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)
-    trial.journal.applied(server, trial.incarnations[server], message)
 
 
 @pytest.mark.parametrize(

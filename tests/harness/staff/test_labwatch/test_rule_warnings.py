@@ -7,7 +7,7 @@ from dataclasses import make_dataclass
 import pytest
 
 from raft.raft import InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
-from staff.test_labwatch.test_raft_rules import FakeTrial, PlainReply, appending, apply_snapshot
+from staff.support.fake_raft_trial import FakeTrial, PlainReply, appending, apply_snapshot
 
 
 @pytest.fixture
