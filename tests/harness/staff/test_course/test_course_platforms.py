@@ -322,7 +322,7 @@ def test_github_workflow_selects_the_tests_of_the_grader(tmp_path: Path, parts: 
     environment = {**os.environ, "PYTHONPATH": str(tree), "PYTEST_ADDOPTS": "--collect-only"}
     script = [sys.executable, ".github/grade.py"]
     collected = subprocess.run(script, cwd=tree, env=environment, capture_output=True, text=True).stderr
-    assert re.findall(r"::(Test\w+)", collected) == tests
+    assert re.findall(r"::(Test\w+)", collected) == list(tests)
 
 
 @pytest.mark.release
