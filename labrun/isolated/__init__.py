@@ -4,4 +4,7 @@
 clocks for the judge (`shared_clock`, `real_clock`) and different server processes (`virtual_server`, `real_server`).
 Both kinds of server process run the solution with `solution_server`, and exchange the messages of `protocol/frames.py`
 with the judge.
+
+Nothing here knows a protocol. A lab adds its own messages and checks in subclasses of `Judge`, of the proxy `Server`,
+and of a process's `Maker` (`Lab.judge`).
 """

@@ -45,20 +45,23 @@ OVERDUE = 0.3  # the share of PATIENCE after which a call is overdue
 
 def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
-    owns = lru_cache(maxsize=1024)(solution.owns)
+    test_file = str(test)
 
-    def is_of_solution(frame: FrameType) -> bool:
-        return frame.f_code.co_filename != str(test) and owns(frame.f_code.co_filename)
+    @lru_cache(maxsize=1024)  # a simulated world asks about each frame of each waiting thread, once a second
+    def is_of_solution(file: str) -> bool:
+        return file != test_file and solution.owns(file)
 
     def is_call(frame: FrameType) -> bool:
-        if frame.f_back is None or not is_of_solution(frame):
+        if not is_of_solution(frame.f_code.co_filename) or frame.f_back is None:
             return False
-        for caller, _ in traceback.walk_stack(frame.f_back):  # proxies may lie between the harness and the solution
-            if is_of_solution(caller):
+        caller: FrameType | None = frame.f_back
+        while caller is not None:  # proxies may lie between the harness and the solution
+            if is_of_solution(caller.f_code.co_filename):
                 return False
             if call := open_call_at(caller):
                 return call.is_awaited()
-        return frame.f_back.f_code.co_filename == str(test)
+            caller = caller.f_back
+        return frame.f_back.f_code.co_filename == test_file
 
     return is_call
 

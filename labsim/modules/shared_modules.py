@@ -61,7 +61,8 @@ class SharedModules:
     def release(self) -> None:
         """Let the modules refer to those of the process. Forget all of them if they cannot be used again."""
         for path in self._paths:
-            _forget_submodules(*_known[path])
+            if path.endswith("__init__.py"):
+                _forget_submodules(*_known[path])
         reusable = self._self_contained and all(_is_unchanged(*namespace) for namespace in self._namespaces)
         self.builtins.update(vars(builtins))
         for module, imports in map(_known.__getitem__, self._paths):
