@@ -38,9 +38,10 @@ class Tally:
 
     @classmethod
     def of(cls, records: Iterable[Record]) -> Tally:
+        """Count every record as a trial of its own. Those of several runs may have equal numbers."""
         tally = cls()
-        for record in records:
-            tally.add(record)
+        for number, record in enumerate(records):
+            tally.add(record.changed(trial=number))
         return tally
 
     def add(self, record: Record, extended_rules: frozenset[str] = frozenset()) -> bool:

@@ -266,7 +266,7 @@ def add(graded, stage, record, add=Graded.add):
 
 Graded.add = add
 block_runner.POLL = 0.01  # s, so that most trials are left
-batch.collect = lambda grading: ["TestInitialElection2A"]
+batch.collect = lambda grading: {"TestInitialElection2A": "2A"}
 main(sys.argv[1:])
 """
 
