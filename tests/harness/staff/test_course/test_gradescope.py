@@ -243,7 +243,7 @@ def test_trials_in_real_time_fit_into_the_limits_of_the_container(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise Gradescope ends the container, and the student has no result."""
-    monkeypatch.setattr("labgrade.__main__.collect", lambda grading: ["TestInitialElection2A"])
+    monkeypatch.setattr("labgrade.__main__.collect", lambda grading: {"TestInitialElection2A": "2A"})
     assert main(["gradescope", f"{tmp_path}/autograder.zip", "--memory", "500", "--seconds", "1200"]) == 0
     with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
         whole.extractall(tmp_path / "source", [name for name in whole.namelist() if name.startswith("course/")])

@@ -83,7 +83,7 @@ def test_custom_tests_and_isolated_trials_run_on_a_cluster(
 ) -> None:
     from staff.test_course.test_course_platforms import MINE
 
-    monkeypatch.setattr("labgrade.running.batch.collect", lambda grading: ["TestMine2A"])
+    monkeypatch.setattr("labgrade.running.batch.collect", lambda grading: {"TestMine2A": "2A"})
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)
     how = ["--with", f"{tmp_path}/test_mine.py", "--sim", "--trials", "1", "--confirm", "2", "--seed", "1"]

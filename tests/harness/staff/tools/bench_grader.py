@@ -79,7 +79,7 @@ def parsed(source: str) -> float:
 def grade(submissions: int, trials: int, file: Path = WHOLE) -> None:
     source = file.read_text()
     Sandbox.start = start  # type: ignore[method-assign, assignment]
-    batch.collect = lambda grading: TESTS
+    batch.collect = lambda grading: dict.fromkeys(TESTS, "2A")
     with tempfile.TemporaryDirectory(prefix="bench-") as scratch:
         Path(scratch).chmod(0o755)
         folder = Path(scratch, "in")
