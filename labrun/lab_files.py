@@ -29,11 +29,6 @@ MANIFEST = ".lab.json"
 SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece.files}
 """The files of the reference solutions, each with the skeleton that takes its place in a handout. Relative to HOME."""
 
-RAFT_FILE = PIECES[0].main_file
-REFERENCE_RAFT = HOME / RAFT_FILE
-RAFT_SKELETON = HOME / SOLUTIONS[RAFT_FILE]
-REFERENCE_SERVICE_FILES = [HOME / file for file in SOLUTIONS if file != RAFT_FILE]
-
 
 def module_of(file: str) -> str:
     """Return the name of the module in a file whose path is relative to HOME."""
