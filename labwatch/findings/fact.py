@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Owner
-from labwatch.state.values import ABSENT, path_text, value_text
+from labwatch.state.values import ABSENT
 
 MAX_FACTS = 6
 
@@ -35,7 +35,7 @@ class Fact:
 
 def describe_change(change: Change) -> str:
     is_first = change.old is ABSENT and len(change.path) == 1
-    text = f"{path_text(change.path)} = {value_text(change.new)}" if is_first else str(change)
+    text = str(change)
     if change.is_initial and change.origin.stack:
         text += " at the restart" if change.owner.incarnation > 1 else " at the start"
     elif is_first and not change.is_initial:

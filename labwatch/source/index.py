@@ -22,7 +22,7 @@ from typing import TypeVar
 from labrpc.harness.source_files import SourceFile, name_of, read_source, short_name
 from labwatch.messages import plainly
 from labwatch.source.lines import Line
-from labwatch.source.liveness import first_statement, live_statements
+from labwatch.source.liveness import first_statement, live_statements, never_true_branches
 
 N = TypeVar("N", bound=ast.AST)
 
@@ -130,6 +130,10 @@ class Source:
         files = [file for path, file in self._files.items() if path in loaded]
         return live_statements(files, self._known_to_have_run, is_complete=self._ran is not None)
 
+    @functools.cached_property
+    def _switched_off(self) -> set[ast.AST]:
+        return {each for branch in never_true_branches(list(self._files.values())) for each in branch.body}
+
     def _statement_of(self, node: ast.AST) -> ast.stmt:
         """Return the statement that runs if a node does. A function runs if its body does."""
         statement = next(each for each in self.around(node) if isinstance(each, ast.stmt))
@@ -155,9 +159,12 @@ class Source:
                 yield node, self.lines[node]
 
     def likeliest(self, nodes: Iterable[N]) -> list[N]:
-        """Return the nodes in live code, or all if there are none."""
+        """Return the nodes in live code; else those in unused functions, which may have been forgotten; else all."""
         nodes = list(nodes)
-        return list(filter(self.is_live, nodes)) or nodes
+        switched_off = self.whole._switched_off
+        return (
+            list(filter(self.is_live, nodes)) or [n for n in nodes if switched_off.isdisjoint(self.around(n))] or nodes
+        )
 
     def lines_of(self, nodes: Iterable[ast.AST]) -> list[Line]:
         """Return the lines of the `likeliest` nodes."""
@@ -179,13 +186,15 @@ class Source:
         return self.first(line for _, line in self.functions(*names))
 
     def calls(self, method: str) -> list[Line]:
-        """The lines that name a method as Call expects it, "Server.Method". A Call itself is the best evidence."""
-        texts = ((node, node.value.split(".")) for node in self.nodes(ast.Constant) if isinstance(node.value, str))
-        found = self.likeliest(
-            node for node, (*before, last) in texts if plainly(last) == plainly(method) and " " not in "".join(before)
-        )
-        arguments = {call.args[0] for call in self.nodes(ast.Call) if name_of(call.func) == "Call" and call.args}
-        return self.lines_of([node for node in found if node in arguments] or found)
+        """The lines that name a method as Call expects it, "Server.Method".
+
+        If each Call has a string as its first argument, other strings do not count.
+        """
+        arguments = [call.args[0] for call in self.nodes(ast.Call) if name_of(call.func) == "Call" and call.args]
+        direct = [argument for argument in arguments if isinstance(argument, ast.Constant)]
+        constants = direct if direct and direct == arguments else self.nodes(ast.Constant)
+        texts = ((node, node.value) for node in constants if isinstance(node.value, str) and " " not in node.value)
+        return self.lines_of(node for node, text in texts if plainly(text.rpartition(".")[2]) == plainly(method))
 
     def calls_of(self, name: str) -> list[Line]:
         """The lines that call a function, a method or a class."""

@@ -23,7 +23,7 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
     unvisited: dict[str, list[ast.FunctionDef]] = defaultdict(list)
     for function in functions:
         unvisited[plainly(function.name)].append(function)
-    switched_off = _switched_off(files)
+    never_true = never_true_branches(files)
     queue = [file.tree.body for file in files]
     queue += [f.body for f in functions if first_statement(f) in ran or (not is_complete and may_run_unmentioned(f))]
     live: set[ast.stmt] = set()
@@ -35,13 +35,20 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
             for node in (node for part in head_of(statement) for node in ast.walk(part)):
                 names = list(unvisited) if computes_a_name(node) and not is_complete else [plainly(mentioned(node))]
                 queue += [function.body for name in names for function in unvisited.pop(name, ())]
-            if isinstance(statement, ast.If | ast.While) and _is_never_true(statement.test, switched_off):
+            if isinstance(statement, ast.If) and statement in never_true:
                 queue.append(statement.orelse)
             elif isinstance(statement, ast.Return | ast.Raise | ast.Continue | ast.Break):
                 break
             elif not isinstance(statement, ast.FunctionDef):
                 queue += blocks_of(statement)
     return live | ran
+
+
+def never_true_branches(files: Sequence[SourceFile]) -> set[ast.If]:
+    """Return the statements such as `if False:` and `if DEBUG:`."""
+    switched_off = _switched_off(files)
+    branches = (node for file in files for node in file.nodes if isinstance(node, ast.If))
+    return {branch for branch in branches if _is_never_true(branch.test, switched_off)}
 
 
 def first_statement(statement: ast.stmt) -> ast.stmt:

@@ -19,6 +19,8 @@ from labwatch.source.call_graph import CallGraph
 from labwatch.source.code_patterns import executed_calls
 from labwatch.source.lines import distinct
 
+RESTORING = {"ReadRaftState", "NewDecoder", "Decode", "loads"}
+
 
 class Places(CallGraph):
     def __init__(self, source: Source, variables: Variables) -> None:
@@ -60,9 +62,8 @@ class Places(CallGraph):
 
     def _accesses(self, name: Name, kinds: tuple[type, ...], without: Container[str] = ()) -> list[Line]:
         """Functions that create a server or read its saved state are left out."""
-        restoring = (
-            node for m in ("ReadRaftState", "NewDecoder", "Decode", "loads") for node in self.source.attributes(m)
-        )
+        assignments = filter(self.source.is_live, self.source.nodes(ast.Assign, ast.AnnAssign, ast.NamedExpr))
+        restoring = (node for node in assignments if not RESTORING.isdisjoint(map(name_of, ast.walk(node))))
         left_out = {self.entry, "__init__", "", *map(self._function_of, restoring)}
         accesses = (
             node

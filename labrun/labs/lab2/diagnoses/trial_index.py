@@ -36,7 +36,7 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
 
     @functools.cached_property
     def variables(self) -> Variables:
-        return find_variables(self.source, observe(self.state, self.elections) if self.state else None)
+        return find_variables(self.source, observe(self.state, self) if self.state else None)
 
     @functools.cached_property
     def places(self) -> Places:

@@ -10,11 +10,11 @@ from typing import Any
 import msgspec
 
 from labrpc.harness.wording import clipped
-from labrun.labs.lab2.log_layout import Accepted, find_log
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request, field_of_entry
 from labrun.labs.lab2.model.server_roles import Role, ServerRoles
+from labrun.labs.lab2.variables.log_layout import accepted_in, find_log
 from labwatch import journal as j
 from labwatch.state.recording import Change
 from labwatch.trial_model import handlers_of
@@ -110,8 +110,7 @@ class RaftNarrator(Narrator[RaftCall]):
         return list(found.values())
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
-        accepted = [Accepted(e.number, e.server, e.term or 0, e.index or 0) for e in self._history.accepted if e.leads]
-        return find_log(changes, accepted, self._first_event)
+        return find_log(changes, accepted_in(self._history.accepted), self._first_event)
 
 
 class _Story:

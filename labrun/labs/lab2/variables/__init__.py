@@ -1,5 +1,6 @@
 """Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
 
+Facts, diagnoses and the picture use this result; the picture also needs the parts of the log (`log_layout`).
 A wrong result only leads to less helpful explanations, because none says which of the paper's variables a field is.
 """
 

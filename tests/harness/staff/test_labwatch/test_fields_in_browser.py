@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from labrun import HOME
-from labrun.labs.lab2.log_layout import Accepted, find_log
+from labrun.labs.lab2.variables.log_layout import Accepted, find_log
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch import picture
 from labwatch.picture import page, write

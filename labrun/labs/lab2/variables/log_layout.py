@@ -6,9 +6,10 @@ The log is the list or dict to which a leader adds an item with its term wheneve
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from labwatch import journal as j
 from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value
 from labwatch.views.narrator import LogLayout
@@ -21,6 +22,10 @@ class Accepted(NamedTuple):
     server: int
     term: int
     log_index: int
+
+
+def accepted_in(starts: Iterable[j.Took]) -> list[Accepted]:
+    return [Accepted(e.number, e.server, e.term or 0, e.index or 0) for e in starts if e.leads]
 
 
 def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:
