@@ -10,12 +10,13 @@ import os
 import sysconfig
 from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache
+from pathlib import Path
 
 LABSIM = os.path.dirname(os.path.abspath(__file__))
 PACKAGE_FOLDERS = ("site-packages", "dist-packages")
 
 
-def _spellings(path: str | os.PathLike[str]) -> set[str]:
+def _spellings(path: str) -> set[str]:
     """A path with and without its symbolic links."""
     return {os.path.abspath(path), os.path.realpath(path)}
 
@@ -39,9 +40,9 @@ def is_library(path: str) -> bool:
     )
 
 
-def count_as_program(paths: Iterable[str | os.PathLike[str]]) -> None:
+def count_as_program(paths: Iterable[Path]) -> None:
     """From now on, treat these packages or files as a program, although they may be installed like libraries."""
-    for path in map(os.fspath, paths):
+    for path in map(str, paths):
         if is_library(path) and not _holds_libraries(path):
             _installed_programs.update(_spellings(path))
             is_library.cache_clear()
