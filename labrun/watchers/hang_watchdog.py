@@ -32,7 +32,7 @@ from labrpc.harness.thread_report import describe_hang
 from labrpc.harness.threads import Stacks
 from labrpc.harness.trial import BaseTrial
 from labrun.code_origin import is_library
-from labrun.solution.locate import Solution
+from labrun.solution.solutions import Solutions
 from labrun.watchers.interruption import make_interruptible
 from labsim.scheduler.spin_watchdog import in_debugger
 
@@ -43,13 +43,13 @@ INTERVAL = 1.0  # s between two looks
 OVERDUE = 0.3  # the share of PATIENCE after which a call is overdue
 
 
-def calls_into(solution: Solution, test: Path) -> Callable[[FrameType], bool]:
+def calls_into(solutions: Solutions, test: Path) -> Callable[[FrameType], bool]:
     """Return a function that tells whether a frame is a call from the harness or the lab test into the solution."""
     test_file = str(test)
 
     @lru_cache(maxsize=1024)  # a simulated world asks about each frame of each waiting thread, once a second
     def is_of_solution(file: str) -> bool:
-        return file != test_file and solution.owns(file)
+        return file != test_file and solutions.owns(file)
 
     def is_call(frame: FrameType) -> bool:
         if not is_of_solution(frame.f_code.co_filename) or frame.f_back is None:

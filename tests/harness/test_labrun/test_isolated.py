@@ -950,7 +950,7 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
     with pytest.raises(AssertionError, match=r"^\(0, False\)"):
         trial.run()
     assert trial.findings.busy_loop is not None
-    assert (trial.findings.busy_loop.file, trial.findings.busy_loop.function) == ("raft.py", "GetState")
+    assert (Path(trial.findings.busy_loop.file).name, trial.findings.busy_loop.function) == ("raft.py", "GetState")
 
 
 def test_texts_of_a_message_are_made_printable() -> None:
