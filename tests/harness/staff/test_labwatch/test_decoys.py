@@ -18,6 +18,7 @@ from labrun.trials.world_trial import no_output
 from staff.support.decoys import write_with_decoys
 from staff.support.paths import SOLUTIONS
 from staff.test_labwatch.test_recorder import trial_of
+from support.solutions import solutions
 
 
 @pytest.fixture(autouse=True)
@@ -60,6 +61,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, and a test
     "no winner": ("if self.votes > len(self.peers) // 2:", "if self.votes > len(self.peers):", "TestInitialElection2A"),
     "half is enough": ("if self.votes > len(self.peers) // 2:", "if self.votes >= 1:", "TestReElection2A"),
     "no commit": ("self.commitIndex = majority\n", "self.commitIndex = 0\n", "TestBasicAgree2B"),
+    "an exception": ("self.commitIndex = majority\n", "self.commitIndex = self.log[9]\n", "TestBasicAgree2B"),
     "no restoring": ("        self.readPersist()\n", "", "TestPersist12C"),
 }
 
@@ -96,3 +98,23 @@ def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
     unrecorded = explanation(raft, "TestInitialElection2A", 1, recorded=False)
     assert ["Does that line run?" in line for line in unrecorded if "300" in line] == [True]
     assert any("no line calls or starts ticker" in line for line in unrecorded)
+
+
+def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
+    """The Raft has the same file name, and a condition on every line."""
+    service = shutil.copytree(REPOSITORY / "kvraft", tmp_path / "kv")
+    text, count = re.subn(r"if op\.Number <= ", "if op.Number <= 1 + ", (service / "server.py").read_text())
+    assert count == 1
+    (service / "server.py").write_text(text)
+    (raft := tmp_path / "mine/server.py").parent.mkdir()
+    future = "from __future__ import annotations\n"
+    conditions = "def unused(self):\n" + "    if self.ofTheRaft: pass\n" * 200
+    raft.write_text((REPOSITORY / "raft/raft.py").read_text().replace(future, future + conditions))
+    trial = trial_of(raft, "TestBasic3A")
+    trial.solutions = solutions(raft, service)
+    with no_output(), pytest.raises(AssertionError) as failed:
+        trial.run()
+    trial.record_changes(LabTest(), failed.value)
+    facts = "\n".join(explain(trial, [], failed.value).facts)
+    assert re.search(r"service \d  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
+    assert "ofTheRaft" not in facts
