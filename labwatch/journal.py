@@ -512,8 +512,8 @@ class Journal:
 
 
 def name_of(number: int) -> str:
-    """Name a server or a client by its number in events."""
-    return f"server {number}" if number >= 0 else f"client {-number}"
+    """Name a server or a client by its number in events. In messages, clients count from 0."""
+    return f"server {number}" if number >= 0 else f"client {-1 - number}"
 
 
 def before_clean_up(events: Iterable[Event]) -> Iterator[Event]:

@@ -26,7 +26,7 @@ class Instance:
     is_killed: bool = False
 
     def __str__(self) -> str:
-        return f"server {self.number}" if self.number >= 0 else f"client {-self.number}"
+        return f"server {self.number}" if self.number >= 0 else f"client {-1 - self.number}"
 
 
 Caller = Callable[[Instance, str, "functools.partial[Any]"], Any]

@@ -55,8 +55,8 @@ def test_columns_show_methods_fields_faults_and_clients(trial):
     assert head.split() == ["time", "server", "0", "server", "1", "clients"]
     cells = [[line[start + 1 : start + 63].strip() for start in (10, 73, 136)] for line in lines[4:-1]]
     assert cells == [
-        ["", "", "client 1: Put(Key='a') -> 1: (Ok=False)"],
-        ["", "", "client 1: Put(Key='a') -> 0: (Ok=True)"],
+        ["", "", "client 0: Put(Key='a') -> 1: (Ok=False)"],
+        ["", "", "client 0: Put(Key='a') -> 0: (Ok=True)"],
         ["AppendEntries(View=7) -> 1: (Ok=True)", "", ""],
         ["AppendEntries as before -> 1: 3 answered", "", ""],
         ["", "CUT OFF", ""],
@@ -68,7 +68,7 @@ def test_columns_show_methods_fields_faults_and_clients(trial):
 def test_narrow_columns_name_the_client(trial):
     lines = columns(trial.journal, width=60, narrator=PlainNarrator)
     assert lines[0] == "     time 0 1 C"
-    assert "| | *  client 1: Put(Key='a') -> 1: (Ok=False)" in [line[10:] for line in lines]
+    assert "| | *  client 0: Put(Key='a') -> 1: (Ok=False)" in [line[10:] for line in lines]
 
 
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
@@ -87,7 +87,7 @@ def test_picture_of_the_journal_file_shows_the_protocol_and_says_nothing_of_raft
         buttons = shown.value("[...document.querySelectorAll('#kinds *, #servers *')].map((b) => b.textContent)")
     assert list(filter(None, buttons)) == ["Put", "AppendEntries", "0", "1", "clients"]
     assert "2 servers · 7 messages" in texts[0]
-    assert "client 1 → server 1" in texts[0]
-    assert "client 1  Store.Put to server 0: Put(Key='a'). It answers (Ok=True)." in texts[0]
+    assert "client 0 → server 1" in texts[0]
+    assert "client 0  Store.Put to server 0: Put(Key='a'). It answers (Ok=True)." in texts[0]
     assert re.search(r"state\s+running\s+network\s+connected", texts[1])
     assert not OF_RAFT.findall("\n".join(texts))

@@ -20,12 +20,11 @@ LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", 
 FOLDERS = {
     "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
-        "message_fields",
-        "journal recognition",
-        "raft_rules source",
-        "state",
+        "messages",
+        "journal source",
+        "state stored_journal trial_model",
         "findings views",
-        "picture facts",
+        "detectors groups picture",
     ],
     "labrun": [
         "check_python cores code_origin lab_files library_folders moved_modules parts record report scoring tally trial_id trials_table version",
