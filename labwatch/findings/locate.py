@@ -124,6 +124,6 @@ def _work_of_handler(state: StateIndex[Any], call: Call, fields: Sequence[Variab
 
 
 def _is_decrease(change: Change) -> bool:
-    """Whether a number in a field has decreased. Most numbers of a protocol only grow."""
+    """Whether a number in a field has decreased. Most numbers of a protocol only grow; a negative one is a mark."""
     is_field = len(change.path) == len(variable_of(change))
-    return is_field and type(change.old) is int and type(change.new) is int and change.new < change.old
+    return is_field and type(change.old) is int and type(change.new) is int and 0 <= change.new < change.old

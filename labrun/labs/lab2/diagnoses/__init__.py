@@ -95,9 +95,9 @@ DETECTORS: list[Detector[TrialIndex]] = [
     *MISTAKES,
     *general.DISTORTIONS,
     *SYMPTOMS,
-    traffic.flood,
     traffic.surplus_rpcs,
-    interface.unknown_names,
     progress.untrimmed_log,
     progress.stalled_stage,
+    traffic.flood,
+    interface.unknown_names,
 ]

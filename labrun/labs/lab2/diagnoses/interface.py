@@ -65,7 +65,7 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
-@detects("wrong first index", DEFECT, explains=(WRONG_STEP, "no entries sent"))
+@detects("wrong first index", DEFECT, explains=("accepts beyond its log", "no entries sent"))
 def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
     """Start returned index 0, or never returned index 1 although the command got that index on applyCh."""
     lowest = min((index for _, index in trial.started if index is not None), default=1)

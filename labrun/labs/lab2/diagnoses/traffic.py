@@ -27,7 +27,7 @@ HEARTBEATS = "that brought nothing new: the lab allows about ten a second to eac
 TO_ITSELF = "to itself: leave out the server's own number"
 
 
-@detects(FLOOD, DEFECT, explains=("surplus RPCs",))
+@detects(FLOOD, DEFECT)
 def flood(trial: TrialIndex) -> Iterator[Finding]:
     """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
 
@@ -46,7 +46,7 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
             yield replace(found, observation=f"{said}; {found.observation}" if found.observation else said)
 
 
-@detects("surplus RPCs", DEFECT, explains=(STALL,))
+@detects("surplus RPCs", DEFECT, explains=(STALL, FLOOD))
 def surplus_rpcs(trial: TrialIndex) -> Iterator[Finding]:
     """The test has counted too many RPCs, or too many bytes in those with entries."""
     if trial.evidence.failure == "RPC bytes":

@@ -359,8 +359,9 @@ def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: p
     assert json.loads((course.out / "bob/submission.json").read_text())["digest"].startswith(digest)
     assert "TestReElection2A: 0 of 10 points\n  0 of 2 trials passed, and all must\n" in said
     assert (
-        "expected one leader, got none\n      likely cause: no server ever sent RequestVote in 5.0 s; no line has "
-        '"Raft.RequestVote"\n      with seeds 3, 4\n      repeat with: pytest -m 2A -k TestReElection2A' in said
+        "expected one leader, got none\n      likely cause: no server ever sent RequestVote in 5.0 s: which line makes "
+        "that Call, and is it reached?\n      with seeds 3, 4\n      repeat with: pytest -m 2A -k TestReElection2A"
+        in said
     )
     assert main(["explain", str(course.out), "bob", "TestReElection2A"]) == 0
     said = capsys.readouterr().out
