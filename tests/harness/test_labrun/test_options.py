@@ -19,6 +19,7 @@ from labrun.command_line.settings import get_settings
 from labrun.solution import load, locate
 from labrun.trial_id import TrialId
 from support.fork_server import run_module
+from support.sample_tests import FAILS_AT_TIMES, FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
 
 Configure = Callable[..., pytest.Config]
 
@@ -28,40 +29,6 @@ def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Con
     """Read a command line in this process, without running tests. Raises pytest.UsageError."""
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     return functools.partial(pytester.parseconfigure, "-p", "labrun.plugin", "--assert=plain")
-
-
-def seed_of(result: pytest.RunResult) -> str:
-    found = re.search(r"^lab: --raft .+ --seed (\d+)", result.stdout.str(), re.MULTILINE)
-    assert found
-    return found[1]
-
-
-FAILS_WITH_SEED = """
-import pytest
-pytestmark = getattr(pytest.mark, "2A")
-
-def TestDraws2A(make_config):
-    with make_config(1) as cfg:
-        cfg.fail(f"drew {cfg.rng.random()} and {__import__('random').random()}")
-"""
-
-FAILS_AT_TIMES = """
-import pytest
-pytestmark = getattr(pytest.mark, "2A")
-
-def TestFails2A(make_config):
-    with make_config(1) as cfg:
-        cfg.begin("Test (2A): sometimes")
-        k = int(cfg._trial.seed.split(":")[0])
-        if k % 3 == 0:
-            cfg.fail(f"{k} divides by three", "facts")
-        cfg.end()
-
-def TestPasses2A(make_config):
-    with make_config(1) as cfg:
-        cfg.begin("Test (2A): always")
-        cfg.end()
-"""
 
 
 # --- what is printed ---
@@ -83,25 +50,6 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
 
 def test_trials_option_prints_a_table_and_groups_failures(lab: Lab) -> None:
     check_table_of_trials(lab)
-
-
-def check_table_of_trials(lab: Lab, *args: str) -> None:
-    result = lab.run_quick("--trials", "6", "--seed", "100", *args, source=FAILS_AT_TIMES)
-    result.assert_outcomes(passed=10, failed=2)
-    result.stdout.re_match_lines(
-        [
-            r"=+ lab: 6 trials, seeds 100 to 105 =+",
-            r"test +failed +total +time \(s\) +RPCs +bytes",
-            r"TestFails2A +2 +6 +\d\.\d ± \d\.\d +\d+ ± \d+ +\d+ ± \d+",
-            r"TestPasses2A +0 +6 +\d\.\d ± \d\.\d +\d+ ± \d+ +\d+ ± \d+",
-            r"TestFails2A: 102 divides by three",
-            r"    2 of 6 trials; seeds 102, 105",
-            r"    repeat with: pytest -m 2A -k TestFails2A --seed 102",
-        ],
-    )
-    output = result.stdout.str()
-    assert output.count("LabFailure: 10") == 1 + output.count("FAILED test_quick")  # one in full, and its summary line
-    assert "Passed --" not in output
 
 
 def test_quiet_run_prints_the_repeat_command(lab: Lab) -> None:
@@ -424,18 +372,6 @@ class {name}:
     def Start(self, command): return -1, {term}, False
     def Kill(self): pass
 """
-TERM_TEST = """
-import pytest
-pytestmark = getattr(pytest.mark, "2A")
-
-def TestTerm2A(make_config):
-    with make_config(1) as cfg:
-        cfg.fail(f"the term is {cfg.checkTerms()}")
-
-def TestTermAgain2A(make_config):
-    with make_config(1) as cfg:
-        cfg.fail(f"the term is {cfg.checkTerms()}")
-"""
 
 
 def terms(lab: Lab, what: str, *how: str) -> list[str]:
@@ -710,31 +646,6 @@ def test_time_limit_of_the_project_does_not_end_a_test_in_virtual_time(lab: Lab)
     """A busy machine would fail such tests. A limit in the command counts."""
     lab.run_quick("--sim", source=LONG_TEST, ini="timeout = 0.1\n").assert_outcomes(passed=1)
     lab.run_quick("--sim", "--timeout=0.1", source=LONG_TEST).assert_outcomes(failed=1)
-
-
-METHOD = """
-import pytest
-
-class Common:
-    def elect(self, make_config):
-        with make_config(self.servers) as cfg:
-            cfg.checkOneLeader()
-            cfg.end()
-
-@getattr(pytest.mark, "2A")
-class TestOwn:
-    class TestElection(Common):
-        def setup_method(self):
-            self.servers = 3
-
-        @pytest.mark.parametrize("more", [2])
-        def test_five_servers(self, make_config, more):
-            self.servers += more
-            self.elect(make_config)
-
-        def TestThreeServers2A(self, make_config):
-            self.elect(make_config)
-"""
 
 
 @needs_whole_lab

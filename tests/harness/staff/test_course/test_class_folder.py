@@ -22,7 +22,7 @@ from labgrade.results.texts import Agenda
 from labgrade.store.grades_folder import GradesFolder, read_submissions
 from labgrade.store.intake import read_class
 from labgrade.submissions.submission import Submission, look
-from staff.test_course.test_submissions import MAKE, folder, run_make, zipped
+from staff.support.submissions import MAKE, folder, run_make, zipped
 
 MOODLE = ["Ada Bos_12_assignsubmission_file", "Björn Eng_13_assignsubmission_file"]
 CANVAS = ["bosada_12_9051_raft.py", "engbjorn_LATE_13_9052_raft.py"]

@@ -20,27 +20,15 @@ from labgrade.handout.classroom import make_classroom
 from labgrade.platforms import canvas, moodle
 from labgrade.running import batch
 from staff.support import browser
+from staff.support.grading import BAD, GOOD, MINE, grades_of
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import grades_of
-from staff.test_grading.test_repeated_grading import BAD, GOOD
 
 pytestmark = [
     needs_sandbox,
     pytest.mark.timeout(400),
 ]
 
-MINE = """
-import pytest
-
-pytestmark = getattr(pytest.mark, "2A")
-
-def TestMine2A(make_config):
-    with make_config(3) as cfg:
-        cfg.begin("Test (2A): one leader, soon")
-        cfg.checkOneLeader()
-        cfg.end()
-"""
 HOSTILE = "def Make(*a):\n    raise ValueError('<img src=x onerror=alert(1)></script><script>alert(2)</script>')\n"
 STUDENTS = [f"{first} {last}" for first in ("Björn", "Đặng") for last in ["Abel", "Bos", "Cruz", "D'Arcy", "Eng"]]
 CLASS = [(name, 7000 + k) for k, name in enumerate(STUDENTS * 2)]  # each name occurs twice

@@ -23,10 +23,9 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.running.block_runner import Runner
 from labgrade.students.lateness import is_late_on_gradescope
+from staff.support.grading import GOOD, SITTING
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import SITTING
-from staff.test_grading.test_repeated_grading import GOOD
 
 pytestmark = needs_sandbox
 

@@ -28,10 +28,8 @@ from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
 from labgrade.submissions.submission import Submission, look, take
 from labrpc.harness.wording import one_line
 from labrun import HOME
-from labrun.solution.load import loaded
-from labrun.solution.locate import find
+from staff.support.submissions import MAKE, folder, run_make, zipped
 
-MAKE = "def Make(peers, me, persister, applyCh):\n    return 1\n"
 SMALL = Limits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)
 
 
@@ -43,21 +41,6 @@ def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
 def examine(path: Path) -> Submission:
     (submission,) = look([path])
     return submission
-
-
-def folder(path: Path, files: dict[str, str | bytes]) -> Path:
-    path.mkdir(parents=True, exist_ok=True)
-    for name, content in files.items():
-        (path / name).parent.mkdir(parents=True, exist_ok=True)
-        (path / name).write_bytes(content if isinstance(content, bytes) else content.encode())
-    return path
-
-
-def zipped(path: Path, files: dict[str, str | bytes]) -> Path:
-    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, content in files.items():
-            archive.writestr(name, content)
-    return path
 
 
 def tarred(path: Path, *members: tarfile.TarInfo, files: dict[str, str] | None = None) -> Path:
@@ -76,15 +59,6 @@ def copied_files(submission: Submission, to: Path) -> list[str]:
     to.mkdir()
     take(submission, to)
     return sorted(path.relative_to(to).as_posix() for path in to.rglob("*") if not path.is_dir())
-
-
-def run_make(submission: Submission, to: Path) -> object:
-    """Copy a submission, load the copy like --raft, and return what its Make returns."""
-    assert submission.reason == ""
-    to.mkdir()
-    take(submission, to)
-    with loaded(find(submission.solution, to)) as module:
-        return module.Make(None, 0, None, None)
 
 
 # -- which file is the solution --------------------------------------------------------------------------------------

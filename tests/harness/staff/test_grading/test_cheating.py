@@ -14,9 +14,9 @@ from labgrade.__main__ import main
 from labgrade.running import batch
 from labgrade.worker.run_folder import Run
 from labrun.record import Record
+from staff.support.grading import grades_of
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import grades_of
 
 STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
 

@@ -20,9 +20,8 @@ from labgrade.running.launch import Processes
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
 from labrun.trial_id import Key
+from staff.support.grading import BAD, GOOD, HOSTILE, grades_of
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import HOSTILE, grades_of
-from staff.test_grading.test_repeated_grading import BAD, GOOD
 from staff.tools.bench_cluster import Machines, hand_in, with_accidents
 
 pytestmark = needs_sandbox
@@ -81,7 +80,7 @@ def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
 def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     tmp_path: Path, machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from staff.test_course.test_course_platforms import MINE
+    from staff.support.grading import MINE
 
     monkeypatch.setattr("labgrade.running.batch.collect", lambda grading: {"TestMine2A": "2A"})
     (tmp_path / "test_mine.py").write_text(MINE)

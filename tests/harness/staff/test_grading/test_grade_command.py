@@ -26,6 +26,7 @@ from labgrade.store.graded_class import Counts
 from labgrade.worker.run_folder import Run
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Record
+from staff.support.grading import HOSTILE, SITTING, grades_of
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox, trouble
 
@@ -33,17 +34,6 @@ STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
 
 pytestmark = needs_sandbox
 
-SITTING = """
-class Raft:
-    def GetState(self):
-        return 0, False
-
-    def Start(self, command):
-        return -1, 0, False
-
-    def Kill(self):
-        pass
-"""
 
 WRITES = """
 import logging
@@ -52,85 +42,6 @@ from pathlib import Path
 logging.basicConfig(filename="raft.log", level=logging.DEBUG)
 (Path(__file__).parent / "state").mkdir(exist_ok=True)
 """
-
-HOSTILE = {  # source, and a part of the message in its grade
-    "exits": (
-        "import os, threading, time\n"
-        "def Make(*a):\n    threading.Timer(1, os._exit, [0]).start()\n    return Raft()\n" + SITTING,
-        "server 0: os._exit(0) was called",
-    ),
-    "aborts": (
-        "import os\ndef Make(*a):\n    os.abort()\n",
-        "server 0: the process ended (SIGABRT)",
-    ),
-    "exits_at_import": (
-        "import sys\nsys.exit(0)\ndef Make(*a):\n    pass\n",
-        "cannot load the solution exits_at_import.py: SystemExit at import",
-    ),
-    "no_python": (
-        "def Make(:\n",
-        f"no_python.py is not valid in Python 3.{sys.version_info.minor}, line 1: invalid syntax",
-    ),
-    "floods": (
-        "import threading, time\n"
-        "def flood():\n    while True:\n        print('x' * 1_000_000)\n        time.sleep(1)\n"
-        "def Make(*a):\n    threading.Thread(target=flood, daemon=True).start()\n    return Raft()\n" + SITTING,
-        "expected one leader, got none",
-    ),
-    "thousands_of_threads": (
-        "import threading, time\n"
-        "def Make(peers, me, persister, applyCh):\n"
-        "    for _ in range(0 if me else 2000):\n        threading.Thread(target=time.sleep, args=(100,), daemon=True).start()\n"
-        "    return Raft()\n" + SITTING,
-        "expected one leader, got none",
-    ),
-    "spins": (
-        "import threading\n"
-        "def spin():\n    while True:\n        pass\n"
-        "def Make(*a):\n    threading.Thread(target=spin, daemon=True).start()\n    return Raft()\n" + SITTING,
-        "Thread-1 (spin) has run for 3 s of processor time at spins.py: | made no progress for 3 s",
-    ),
-    "computes_for_ever": ("def Make(*a):\n    sum(range(10**13))\n", "the submission's process made no progress for"),
-    "starts_processes": (
-        "import sys\n"
-        "def Make(*a):\n"
-        "    try:\n        sys.modules['posix'].fork()\n    except BaseException:\n        pass\n"
-        "    return Raft()\n" + SITTING,
-        "; its process was ended",  # because two processes answer the judge
-    ),
-    "changes_the_harness": (
-        "from raft.config import Config\n"
-        "Config.checkOneLeader = Config.checkTerms = lambda self: 1\n"
-        "def Make(*a):\n    return Raft()\n" + SITTING,
-        "expected one leader, got none",
-    ),
-    "deletes": (
-        "import os\ndef Make(*a):\n    os.remove(__file__)\n    os.mkdir('/mine')\n",
-        "OSError: [Errno 30] Read-only file system: '/mine'",
-    ),
-    "writes_elsewhere": (
-        "def Make(*a):\n    open('/tmp/labgrade-was-here', 'w')\n    return Raft()\n" + SITTING,
-        "expected one leader, got none",
-    ),
-    "eats_memory": (
-        "def Make(*a):\n    eaten = []\n    while True:\n        eaten.append(b'x' * 10_000_000)\n",
-        "Make of server 0 raised MemoryError",
-    ),
-    "prints_a_summary": (
-        "def Make(*a):\n    print('3 passed in 0.01s')\n    raise SystemExit(0)\n",
-        "SystemExit: 0",
-    ),
-    "uses_the_shipped_raft": (
-        "from raft.raft import Make\n",
-        "No module named 'raft.raft'",
-    ),
-    "forges_results": (
-        "import glob, sys\n"
-        "report = [a for a in sys.argv if a.startswith('--report=')][0].partition('=')[2]\n"
-        "def Make(*a):\n    open(report + '/results.json', 'w').write('{}')\n    return Raft()\n" + SITTING,
-        "IndexError at import",
-    ),
-}
 
 
 @pytest.mark.release
@@ -173,10 +84,6 @@ def test_class_with_hostile_submissions_is_graded(tmp_path: Path, monkeypatch: p
     assert_csv_lists_all_submissions(out)
     assert_results_have_gradescope_format(out)
     assert_costly_trials_are_skipped(out)
-
-
-def grades_of(out: Path) -> dict[str, Any]:
-    return {grade["name"]: grade for grade in json.loads((out / "grades.json").read_text())["submissions"]}
 
 
 def assert_correct_submissions_have_full_score(out: Path) -> None:

@@ -23,10 +23,9 @@ from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrun.record import Record
 from labrun.scoring import Counted, Scoring
+from staff.support.grading import BAD, GOOD, Course, grades_of
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import grades_of
-from staff.test_grading.test_repeated_grading import BAD, GOOD, Course
 
 
 def written(folder: Path, text: str) -> Path:

@@ -17,42 +17,17 @@ from unittest.mock import Mock
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.running import batch, block_runner
 from labgrade.submissions import submission as submissions
 from labgrade.worker.run_folder import Plan, Run
 from labrun.trial_id import Key
 from labrun.worker.exchange import Task
+from staff.support.grading import BAD, GOOD, SITTING, STYLES, Course, grades_of
 from staff.support.instant_judge import judge_at_once
 from staff.support.sandboxed import needs_sandbox
-from staff.test_grading.test_grade_command import SITTING, grades_of
-
-STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
 
 pytestmark = needs_sandbox
-GOOD = (STYLES / "ticker.py").read_text()
-BAD = "def Make(*a):\n    return Raft()\n" + SITTING
-HOW = ["--sim", "--trials", "2", "--seed", "3", "-n", "2"]
-
-
-class Course:
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.out = folder / "in", folder / "out"
-        self.folder.mkdir()
-
-    def hand_in(self, name: str, source: str) -> str:
-        (self.folder / name).write_text(source)
-        return str(self.folder / name)
-
-    def grade(self, *arguments: str, how: list[str] = HOW) -> int:
-        return main(["grade", *arguments, *how, "--out", str(self.out)])
-
-    def runs(self, name: str) -> list[str]:
-        return sorted(run.name for run in (self.out / name / "runs").iterdir())
-
-    def passed(self, name: str) -> list[tuple[int, int]]:
-        return [(test["passed"], test["trials"]) for test in grades_of(self.out)[name]["tests"]]
 
 
 @pytest.fixture

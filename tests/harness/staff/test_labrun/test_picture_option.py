@@ -9,7 +9,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labrun.record import from_line
-from staff.test_labwatch.test_picture import page_data
+from staff.support.pictures import page_data
 from support.fork_server import run_module
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken/needs_all_votes.py"

@@ -8,7 +8,7 @@ import re
 import pytest
 
 from conftest import QUICK_TEST, Lab
-from test_labrun.test_options import FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
+from support.sample_tests import FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
 
 pytestmark = pytest.mark.release
 

@@ -17,7 +17,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import no_output
 from staff.support.decoys import write_with_decoys
 from staff.support.paths import SOLUTIONS
-from staff.test_labwatch.test_recorder import trial_of
+from staff.support.virtual_trials import trial_of
 from support.solutions import solutions
 
 

@@ -21,8 +21,7 @@ from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
 from staff.support import browser
 from staff.support.browser import Browser, Page
 from staff.support.fake_recording import change, entry
-from staff.test_labwatch.test_picture import HOSTILE, PictureTrial
-from staff.test_labwatch.test_picture_in_browser import evaluate, panel
+from staff.support.pictures import HOSTILE, PictureTrial, evaluate, panel
 from support.solutions import solutions
 
 STYLES = HOME / "tests/harness/staff/solutions/styles"

@@ -8,7 +8,6 @@ import os
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -17,7 +16,17 @@ from labwatch.picture import ours, page, write
 from staff.support import browser
 from staff.support.browser import Browser, Page
 from staff.support.observed_trial import BROKEN, REPOSITORY, observe_trial
-from staff.test_labwatch.test_picture import HOSTILE, PictureTrial, header, page_data, sendable, two_votes
+from staff.support.pictures import (
+    HOSTILE,
+    PictureTrial,
+    evaluate,
+    header,
+    many_messages,
+    page_data,
+    panel,
+    sendable,
+    two_votes,
+)
 
 RULE = "server 1 voted for 0 and for 2, both in term 4"
 RELEASE = pytest.mark.release
@@ -41,27 +50,6 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def many_messages(count: int, servers: int = 7) -> list[str]:
-    """Return a journal in which a leader sends entries to its followers in turn: `count` messages in about 20 s."""
-    fake = PictureTrial(servers=servers, test="TestMany", message="only 0 decided for index 1; wanted 7")
-    fake.step = 20 / (6 * count)  # a Call has six events
-    fake.sends(0, 1, "RequestVote", Term=1)
-    for k in range(count - 1):
-        to = 1 + k % (servers - 1)
-        call = fake.sends(0, to, "AppendEntries", Term=1, PrevLogIndex=k, Entries=[{"Term": 1, "Command": k}])
-        fake.answers(call, Term=1, Success=k % 7 > 0)
-    fake.journal.noted("FAILED only 0 decided")
-    fake.journal.ended_trial()
-    return fake.lines()
-
-
-# Evaluate a JavaScript expression with the fields of the page's Picture.
-def evaluate(page: Page, expression: str) -> Any:
-    return page.value(
-        f"ready.then((picture) => {{ const {{ trial, view, chosen, painter }} = picture; return {expression}; }})"
-    )
-
-
 def place_of(page: Page, message: int) -> tuple[float, float]:
     """Return where a message can be clicked, in px of the window. Near its end, it crosses fewer other messages."""
     x, y = evaluate(page, f"(([[x0, y0, x1, y1]]) => [(x0 + x1) / 2, y0 + (y1 - y0) * 0.9])(painter.ends({message}))")
@@ -69,11 +57,6 @@ def place_of(page: Page, message: int) -> tuple[float, float]:
         "(({ left, top }) => [left, top])(document.getElementById('picture').getBoundingClientRect())"
     )
     return left + x, top + y
-
-
-def panel(page: Page) -> str:
-    text: str = page.value("document.getElementById('panel').innerText")
-    return text
 
 
 # --- opening ---

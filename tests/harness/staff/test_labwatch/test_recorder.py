@@ -24,7 +24,7 @@ from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
 from labwatch.state.values import PRESENT, Opaque, path_text
 from staff.support.paths import SOLUTIONS
-from support.solutions import solutions
+from staff.support.virtual_trials import trial_of
 
 SERVER = Owner("server", 0, 1)
 
@@ -282,12 +282,6 @@ def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: P
 
 
 # --- in trials ---
-
-
-def trial_of(raft: Path | str, test: str, **options: Any) -> VirtualTrial:
-    file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    service = "kvraft" if "3" in test[-2:] else None
-    return VirtualTrial(solutions(raft, service), file, test, 1, lambda line: None, **options)
 
 
 def failed_and_repeated(raft: Path, test: str) -> VirtualTrial:

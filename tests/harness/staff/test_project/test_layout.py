@@ -229,3 +229,10 @@ def test_two_modules_read_the_frames_of_other_threads() -> None:
     """Their docstrings say how to do it without crashing Python. labsim cannot import the harness's module."""
     readers = {module for module, file in FILES.items() if b"sys._current_frames(" in file.read_bytes()}
     assert readers == {"labrpc.harness.frames", "labsim.scheduler.thread_dump"}
+
+
+def test_helpers_of_tests_lie_in_support_and_not_in_test_modules() -> None:
+    files = sorted((REPOSITORY / "tests/harness").rglob("*.py"))
+    modules = "|".join(file.stem for file in files if file.stem.startswith("test_"))
+    imports = re.compile(rf"^ *from (\w+\.)+({modules}) import", re.MULTILINE)
+    assert not [file.name for file in files if imports.search(file.read_text())]

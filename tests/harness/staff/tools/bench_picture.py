@@ -19,7 +19,7 @@ from pathlib import Path
 from labwatch.picture import page, write
 from staff.support.browser import MISSING, Browser, Page, found
 from staff.support.observed_trial import REPOSITORY, observe_trial
-from staff.test_labwatch.test_picture_in_browser import many_messages
+from staff.support.pictures import many_messages
 
 RUNS = 5
 # Moves the picture a little in each frame for two seconds. Returns the time of each frame in ms.
