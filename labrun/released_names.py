@@ -12,21 +12,27 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from labrun.labs import lab2, lab3
+
 MOVED = {
     "labgrade.HOME": "labrun:HOME",
     "labgrade.report": "labrun.report",
     "labgrade.solution": "labrun.solution",
     "labrun.trials.evidence.LockedCalls": "labrun.watchers.locked_calls:LockedCalls",
     "labrun.isolated.judge.launcher.use": "labrun.released_names:use_fork_servers",
-    "labrun.command_line.settings.ALL_PARTS": "labrun.parts:ALL_PARTS",
-    "labrun.command_line.settings.PARTS": "labrun.parts:PARTS",
-    "labrun.command_line.settings.SERVICE_PARTS": "labrun.parts:SERVICE_PARTS",
+    "labrun.command_line.settings.ALL_PARTS": "labrun.released_names:ALL_PARTS",
+    "labrun.command_line.settings.PARTS": "labrun.released_names:PARTS",
+    "labrun.command_line.settings.SERVICE_PARTS": "labrun.released_names:SERVICE_PARTS",
     "labrun.record.NodeId": "labrun.released_names:NodeId",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
     "labrun.report.write_picture": "labrun.released_names:write_picture",
     "labrun.command_line.settings.repeat_command": "labrun.command_line.repeat_command:repeat_command",
 }
 """Released names, and where they are now."""
+
+PARTS = {part.name: part.subject for part in lab2.LAB.parts}
+SERVICE_PARTS = {part.name: part.subject for part in lab3.LAB.parts}
+ALL_PARTS = PARTS | SERVICE_PARTS
 
 
 def lookup(module: str) -> Callable[[str], Any]:

@@ -37,7 +37,7 @@ def narrator_for(protocol: str | None = None) -> type[Narrator[Any]]:
 
     Earlier releases wrote no protocol, and knew only Raft.
     """
-    from labrun.labs.lab2.model.narrator import RaftNarrator
+    from labrun.labs.lab2.narrator import RaftNarrator
     from labwatch.views.narrator import PlainNarrator
 
     return RaftNarrator if protocol in (None, RaftNarrator.protocol) else PlainNarrator

@@ -1,1 +1,1 @@
-"""The part of the grader that runs inside its pytest processes. A sandbox shows no other code of labgrade."""
+"""The grader's side of a worker process (labrun.worker): the folder through which both exchange data."""

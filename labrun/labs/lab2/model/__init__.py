@@ -6,5 +6,5 @@ cluster         known: calls, terms and leaders, while a trial runs; for the rul
 history         all events of a finished trial, and queries; for diagnoses, facts and views
 likely          guessed: each server's term and log, while a trial runs; for hunts
 server_roles    guessed: each server's role over time; for views
-narrator        the words for columns and pictures, with message_text
+message_text    requests and replies in a few words
 """

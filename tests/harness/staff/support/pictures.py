@@ -12,8 +12,8 @@ from typing import Any
 import msgspec
 
 from labrpc import Loss, Request
-from labrun.labs.lab2.model.narrator import RaftNarrator
 from labrun.labs.lab2.model.server_roles import Stretch
+from labrun.labs.lab2.narrator import RaftNarrator
 from labwatch.journal import Event
 from labwatch.picture.data import Head, Trial
 from labwatch.stored_journal import read_events

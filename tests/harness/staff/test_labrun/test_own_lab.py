@@ -7,24 +7,21 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.labs.own import LabError, own_lab_in
+from staff.support.own_lab_example import FILES, PAGE, write_example
 
-PAGE = (REPOSITORY / "docs/own-lab.md").read_text()
-FILES = dict(re.findall(r"^```\w+ (\w+\.\w+)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
 COMMANDS = [line.partition("#")[0].strip() for line in PAGE.splitlines() if line.startswith("pytest")]
 OF_RAFT = re.compile(r"(?<!Read)raft|paper|leader|\bterm|elect|\b[23][A-D]\b", re.IGNORECASE)
 
 
 @pytest.fixture
 def folder(lab):
-    for name, text in FILES.items():
-        (lab.pytester.path / name).write_text(text)
-    change(lab, "while not", "if not", "hasty.py")
+    write_example(lab.pytester.path)
     return lab.pytester.path
 
 
-def change(lab, old, new, name="mine.py"):
+def change(lab, old, new):
     assert old in FILES["backup.py"]
-    (lab.pytester.path / name).write_text(FILES["backup.py"].replace(old, new))
+    (lab.pytester.path / "mine.py").write_text(FILES["backup.py"].replace(old, new))
 
 
 def run(lab, *args):
@@ -92,8 +89,7 @@ def test_files_give_their_tests_the_markers_of_the_parts(lab, folder):
 
 
 def test_lab_is_found_from_the_folder_above(lab):
-    for name, text in FILES.items():
-        lab.solution(text, f"exercise/{name}")
+    write_example(lab.pytester.mkdir("exercise"))
     lab.run_as_given("--sim", "--seed=1").stdout.fnmatch_lines(["lab: --solution backup.py --seed 1*", "*2 passed*"])
 
 

@@ -24,6 +24,7 @@ from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
 from raft.raft import LogEntry
+from staff.support.own_lab_example import write_example
 from support.fork_server import run_module
 
 PAGES = {
@@ -71,6 +72,8 @@ def test_console_example_prints_the_documented_output(
 ) -> None:
     (tmp_path / "skeleton.py").write_text((REPOSITORY / "raft/skeleton.py").read_text())
     (tmp_path / "myraft.py").write_text({"races.md": RACY, "README.md": ONE_WRONG_LINE}.get(page, HALF))
+    if page == "own-lab.md":
+        write_example(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
     run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
     printed = run.stdout + run.stderr

@@ -20,25 +20,28 @@ LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", 
 FOLDERS = {
     "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
-        "messages",
-        "journal source",
-        "state stored_journal trial_model",
+        "messages journal stored_journal trial_model",
+        "source",
+        "state",
         "findings views",
         "detectors groups picture",
     ],
     "labrun": [
-        "check_python cores code_origin lab_files library_folders moved_modules parts record report scoring tally trial_id trials_table version",
+        "home trial_id",
         "labs",
+        "check_python code_origin cores lab_files library_folders moved_modules",
+        "record report scoring tally trials_table version",
         "solution",
         "command_line watchers",
         "trials",
         "hunt isolated",
-        "items",
+        "items tools_of_labs",
         "worker",
         "check",
         "plugin",
     ],
     "labrun.isolated": ["protocol", "server judge"],
+    "labrun.labs.lab2": ["apply_messages", "model", "variables", "places narrator", "rules diagnoses hunt isolated"],
     "labgrade": [
         "worker",
         "base",
@@ -62,6 +65,7 @@ def module_name(file: Path) -> str:
 
 
 FILES = {module_name(file): file for package in LAYERS for file in sorted((REPOSITORY / package).rglob("*.py"))}
+PACKAGES = {module for module, file in FILES.items() if file.name == "__init__.py"}
 
 
 def imported_by(module: str) -> Iterator[str]:
@@ -162,10 +166,17 @@ def test_packages_import_only_those_above_them() -> None:
         assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module
 
 
+def folder_of(module: str, package: str) -> str:
+    """Return the folder of a package that has a module. A lab's record lies low, and its tools build on the rest."""
+    if package == "labrun" and lies_in(module.rpartition(".")[0], LAB_FOLDERS):
+        return "tools_of_labs"
+    return module.removeprefix(f"{package}.").partition(".")[0]
+
+
 @pytest.mark.parametrize("package", FOLDERS)
 def test_folders_import_only_from_lower_levels(package: str) -> None:
     levels = {name: level for level, names in enumerate(FOLDERS[package]) for name in names.split()}
-    inside = {m: m.removeprefix(f"{package}.").partition(".")[0] for m in FILES if m.startswith(f"{package}.")}
+    inside = {module: folder_of(module, package) for module in FILES if module.startswith(f"{package}.")}
     assert set(inside.values()) - FREE == set(levels)
     upward = [
         f"{module} imports {name}"
@@ -173,7 +184,7 @@ def test_folders_import_only_from_lower_levels(package: str) -> None:
         for name in IMPORTS[module] & inside.keys()
         if FREE.isdisjoint([folder, inside[name]]) and inside[name] != folder
         if levels[inside[name]] > levels[folder]
-        or (levels[inside[name]] == levels[folder] and FILES[f"{package}.{folder}"].name == "__init__.py")
+        or (levels[inside[name]] == levels[folder] and f"{package}.{folder}" in PACKAGES)
     ]
     assert not upward
 

@@ -181,7 +181,7 @@ def load_on_real_threads(test: str, service: str) -> None:
 @pytest.mark.parametrize(
     ("client", "message"),
     [
-        ("def makeClerk(servers): pass", "the service .* offers no MakeClerk$"),
+        ("def makeClerk(servers): pass", r"the service .* offers no MakeClerk\(servers\); "),
         ("import nowhere", r"(?s)at import: No module named 'nowhere'\n.*client.py\", line 1"),
     ],
 )
