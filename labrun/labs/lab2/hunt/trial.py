@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from labrun.hunt.plan import Outcome, ScenarioTrial
 from labrun.labs.lab2.hunt.habits import Habits
@@ -13,7 +14,6 @@ from labrun.labs.lab2.model.message_fields import Vocabulary
 from labrun.trials.trial_run import LabTest
 from labsim import World
 from labwatch import Journal
-from raft.config import Config
 
 __tracebackhide__ = True
 
@@ -37,7 +37,7 @@ class RaftScenarioTrial(ScenarioTrial):
         journal.listen(self.situations.see, self.situations.view.kinds)
         return journal
 
-    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
+    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
         self.scenario_run = self.new_run(
             self.scenario, self.habits, self.rules, self.situations, wait_for_calls=self.wait_for_calls
