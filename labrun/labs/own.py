@@ -10,6 +10,7 @@ from pathlib import Path, PurePosixPath
 
 import msgspec
 
+from labrun.home import TESTS
 from labrun.labs.record import EntryPoint, File, Lab, Part, Piece
 
 FILE_NAME = "lab.toml"
@@ -39,6 +40,8 @@ class _Table(msgspec.Struct, forbid_unknown_fields=True):
 def own_lab_around(path: Path) -> Lab | None:
     """Return the lab in whose folder a file or folder lies, or None. Raises LabError."""
     path = Path(os.path.abspath(path))
+    if path.is_relative_to(TESTS):  # the project may be installed in such a folder
+        return None
     return next(filter(None, map(own_lab_in, (path, *path.parents))), None)
 
 

@@ -43,7 +43,7 @@ class _Transit:
     """A Call that the network carries."""
 
     caller: int
-    call: wire.Call
+    call: wire.Carry
     size: int  # bytes of its request, and later also of its reply
 
 
@@ -299,7 +299,7 @@ class Server:
 
     # --- jobs for the workers ---
 
-    def _carry(self, call: wire.Call) -> None:
+    def _carry(self, call: wire.Carry) -> None:
         """Carry a Call of this server, and send the answer."""
         shared = self._shared
         if self.failure is not None or shared.closed:
@@ -360,7 +360,7 @@ class Server:
                 del self._asked[frame.id]
                 self.killed |= answer is self._kill
                 answer.arrive(frame, self._scheduler)
-            case wire.Call():
+            case wire.Carry():
                 if frame.end >= len(self.peers):
                     raise FrameError(f"a Call to server {frame.end} of {len(self.peers)}")
                 shared.quota.enter(len(frame.request))

@@ -11,7 +11,7 @@ after it.
         Handle                                     Done (None: there is no reply), Mistake
         Where                                      Threads
     server process to judge
-        Call                                       Done (None: no reply arrived), Mistake
+        Carry                                      Done (None: no reply arrived), Mistake
         LabRequest                                 Done
         all others                                 nothing
 
@@ -179,7 +179,7 @@ class Where(Frame, frozen=True):
 # --- what a server says -------------------------------------------------------------------------------------------
 
 
-class Call(Frame, frozen=True):
+class Carry(Frame, frozen=True):
     """Carry a request through this server's end number `end`."""
 
     id: Id
@@ -315,7 +315,7 @@ class Made(msgspec.Struct, frozen=True):
 Answer = Done | Mistake | Raised | Threads
 ToServer = Load | Create | Ask | Read | Handle | Where | Done | Mistake
 Finding = Died | Complaint | Printed | LockedCall | BusyLoop | RaceReport | Verdict
-ToJudge = Call | Save | Declare | LabRequest | LabEvent | Answer | Finding
+ToJudge = Carry | Save | Declare | LabRequest | LabEvent | Answer | Finding
 
 
 decoder = functools.cache(msgspec.msgpack.Decoder)  # takes a millisecond

@@ -74,7 +74,7 @@ class ServerProcess:
         except OSError:  # the judge has closed its end
             _exit(0)
 
-    def ask(self, question: wire.Call | wire.LabRequest) -> Any:
+    def ask(self, question: wire.Carry | wire.LabRequest) -> Any:
         answer = self._waiting[question.id] = queue.SimpleQueue()
         self.send(question)
         return answer.get()

@@ -28,7 +28,7 @@ class Judge(Protocol):
 
     def send(self, frame: wire.Frame) -> None: ...
 
-    def ask(self, question: wire.Call | wire.LabRequest) -> Any:
+    def ask(self, question: wire.Carry | wire.LabRequest) -> Any:
         """Send a question, and return the answer."""
 
     def next_question(self) -> Any: ...
@@ -71,7 +71,7 @@ class Stubs:
         if self._see_call is not None:
             self._see_call(request)
         args_type, reply_type = self._name_of(request.args_type), self._name_of(request.reply_type)
-        answer = self._judge.ask(wire.Call(next(self._ids), end, request.method, args_type, request.args, reply_type))
+        answer = self._judge.ask(wire.Carry(next(self._ids), end, request.method, args_type, request.args, reply_type))
         if isinstance(answer, wire.Mistake):
             raise self._labrpc.LabrpcError(answer.text)
         return answer.value

@@ -96,7 +96,7 @@ class Turns:
         elif isinstance(frame, wire.Printed) and len(self._sent) < MAX_LAST_MESSAGES:
             self._sent.append((self._retired_at, frame))
 
-    def ask(self, question: wire.Call | wire.LabRequest) -> Any:
+    def ask(self, question: wire.Carry | wire.LabRequest) -> Any:
         if self._retired_at is not None:
             return _answer_of_closed_network(question)
         self._waiting[question.id] = self._scheduler.current, question
@@ -330,7 +330,7 @@ def _order_of_threads(detector: Any) -> Callable[[Any], None]:
     network, harness = SimpleNamespace(made=None, order=None), SimpleNamespace(made=None, order=None)
 
     def order(question: Any) -> None:
-        lock = network if isinstance(question, (wire.Call, wire.Handle)) else harness
+        lock = network if isinstance(question, (wire.Carry, wire.Handle)) else harness
         detector.acquired(lock)
         detector.released(lock)
 

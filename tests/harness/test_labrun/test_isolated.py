@@ -692,9 +692,9 @@ def test_failure_records_thread_positions_of_all_servers(servers: Servers) -> No
         ("send(wire.Done(99, b''))", "sent a Done that answers nothing"),
         ("send(wire.Threads(next_id, '', [], []))", "sent a Threads that answers nothing"),
         ("send(wire.Load([], '', ()))", "sent no valid message: Invalid value 'Load'"),
-        ("send(wire.Call(0, 7, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))", "sent a Call to server 7 of 2"),
+        ("send(wire.Carry(0, 7, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))", "sent a Call to server 7 of 2"),
         (
-            "send(wire.Call(0, -1, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))",
+            "send(wire.Carry(0, -1, 'Raft.Echo', ('a', 'b'), b'', ('a', 'b')))",
             "sent no valid message: Expected `int` >= 0",
         ),
         ("send(wire.LabEvent(b''))", "sent a LabEvent, which no process of its kind may send"),
@@ -964,7 +964,7 @@ def test_connection_reassembles_frames_from_any_chunks() -> None:
         stream: Any = SimpleNamespace(recv=lambda n: next(left, b""))
         return Connection(stream, wire.ToJudge, sends=wire.MAX_FRAME)
 
-    frame = wire.Call(1, 0, "Raft.X", ("m", "A"), b"\x00" * 300, ("m", "R"))
+    frame = wire.Carry(1, 0, "Raft.X", ("m", "A"), b"\x00" * 300, ("m", "R"))
     sent = connection().encode(frame)
     for piece in (1, 7, 1000):
         stream = connection(*((sent * 2)[i : i + piece] for i in range(0, 2 * len(sent), piece)))

@@ -263,7 +263,7 @@ FAILURES = {
     "sends garbage": ("garbage(b'\\0\\0\\0\\4abcd')", "server 1 sent ", "died"),
     "answers nothing": ("turns().send(wire.Done(12345, b''))", "server 1 sent a Done that answers nothing", "died"),
     "floods": (
-        "send = turns().send\nfor i in range(200): send(wire.Call(i, 0, 'Raft.X', ('a', 'b'), b'', ('a', 'b')))",
+        "send = turns().send\nfor i in range(200): send(wire.Carry(i, 0, 'Raft.X', ('a', 'b'), b'', ('a', 'b')))",
         "server 1 sent too much at once: 100 Calls and messages are under way",
         "died",
     ),
