@@ -86,15 +86,15 @@ class Code:
         statement = self._statement(line)
         return not hasattr(statement, "test") and _condition_of(statement) is not None
 
-    def is_setting(self, line: Line) -> bool:
-        """Whether a line reads only global variables, as `if DEBUG:` does. Its outcome tells nothing about a run."""
+    def reads_variables(self, line: Line) -> bool:
+        """Whether a line reads an argument or a local variable of its functions. `if DEBUG:` does not."""
         statement = self._statement(line)
-        if statement is None or not self.names_read(line):
-            return False
+        if statement is None:
+            return True
         nodes = [node for function in self._source.functions_around(statement) for node in ast.walk(function)]
         local = {node.arg for node in nodes if isinstance(node, ast.arg)}
         local |= {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
-        return local.isdisjoint(self.names_read(line))
+        return not local.isdisjoint(self.names_read(line))
 
     def is_loop(self, line: Line) -> bool:
         return isinstance(self._statement(line), ast.While)

@@ -31,7 +31,7 @@ RAFT_CODE = [
     "self.applyCh.put(None)",
     "self.persister.ReadRaftState()",
 ]
-"""Statements with a job in a Raft. They stand only in dead code; `if False:` around one may be the mistake."""
+"""Statements with a job in a Raft. They stand only in dead code: a diagnosis may rightly ask why others did not run."""
 
 TEXTS = ["Raft.RequestVote", "AppendEntries", "time.sleep(300)", "self.mu.release()", "with self.mu:", "Decode(list)"]
 FIELDS = ["term", "current_term", "voted_for", "state", "logs", "commit", "applied", "next_idx", "match", "vote_count"]
@@ -81,8 +81,8 @@ def _unused_method(statements: list[str], rng: Random) -> ast.stmt:
 
 def _add_to_method(method: ast.FunctionDef, rng: Random, fields: list[str]) -> None:
     decoys = [
-        _branch("_TRACING", rng.choice(PITFALLS + RAFT_CODE)),
-        _branch(rng.choice(["False", "len(__name__) < 0"]), rng.choice(PITFALLS)),
+        _branch(rng.choice(["False", "_TRACING"]), rng.choice(PITFALLS + RAFT_CODE)),
+        _branch("len(__name__) < 0", rng.choice(PITFALLS)),
         *ast.parse(f"_label = {rng.choice(TEXTS)!r}").body,
     ]
     for decoy in decoys:
