@@ -33,12 +33,16 @@ def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
     blocks = (block for node in around for block in blocks_of(node) if any(each in around for each in block))
     in_same_blocks = {statement for block in blocks for statement in block}
     held: list[str] = []
-    released: set[str] = set()
+    releases: list[tuple[str, ast.AST | None]] = []  # each with the node around it
     for statement in sorted(before, key=_start, reverse=True):
-        released.update(_called(statement, "release"))
+        parent = file.parents.get(statement)
+        releases += [(path, parent) for path in _called(statement, "release")]
         if statement in (around if isinstance(statement, ast.With) else in_same_blocks):
-            held += [path for path in _taken_by(statement) if path not in released]
-    return LocksAtLine(_taken_by(current), held, released)
+            held += [path for path in _taken_by(statement) if path not in dict(releases)]
+        else:  # a finished block that acquires a lock and releases it has no effect
+            acquired = [(path, parent) for path in _called(statement, "acquire")]
+            releases = [release for release in releases if release not in acquired]
+    return LocksAtLine(_taken_by(current), held, set(dict(releases)))
 
 
 def _start(statement: ast.stmt) -> tuple[int, int]:

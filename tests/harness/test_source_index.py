@@ -80,6 +80,7 @@ def test_search_finds_dead_code_only_if_nothing_else_matches(tmp_path):
         ("with a:\n    (lambda: here())()", []),
         ("a.acquire()\ntry:\n    here()\nfinally:\n    a.release()", ["a"]),
         ("if a:\n    a.acquire()\n    a.release()\nb.acquire()\nhere()", ["b"]),
+        ("with a:\n    if not a:\n        a.acquire()\n        a.release()\n    here()", ["a"]),
         ("if not a:\n    a.acquire()\nelse:\n    here()", []),
         ("with a:\n    a.release()\n    here()\n    a.acquire()", []),
     ],
