@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from labgrade.base.paths import DOCS
 from labgrade.base.policy import Grading, in_words
 from labgrade.base.syllabus import Syllabus
 from labgrade.handout.lab_copy import fill_in
@@ -16,6 +17,7 @@ from labrun.scoring import Policy
 
 README = "README.md"
 GRADED = "## How you are graded"
+INTERFACE = "## What a solution gets"  # in the page for instructors
 HARNESS = """
 ## Tests of the lab itself
 
@@ -46,10 +48,8 @@ class Rules:
     @classmethod
     def in_readme(cls, folder: Path) -> Rules:
         """Read the rules from the README of an earlier release's handout, whose manifest lacks them."""
-        readme = folder / README
-        text = readme.read_text(encoding="utf-8", errors="replace") if readme.is_file() else ""
-        found = re.search(rf"^{re.escape(GRADED)}\n\n(.*?)\n*(?=^## |\Z)", text, re.DOTALL | re.MULTILINE)
-        return cls(found[1], re.findall(r"^\| (Test\w+) \|", found[1], re.MULTILINE)) if found else cls()
+        text = _section_of(folder / README, GRADED) if (folder / README).is_file() else ""
+        return cls(text, re.findall(r"^\| (Test\w+) \|", text, re.MULTILINE)) if text else cls()
 
     @property
     def parts(self) -> list[str]:
@@ -92,9 +92,17 @@ def readme_of_own_lab(syllabus: Syllabus, parts: Sequence[str], rules: Rules, to
         first=parts[0],
         solution=piece.main_file,
         entry_points=joined(f"`{entry}`" for entry in piece.entry_points),
+        interface=_section_of(DOCS / "own-lab.md", INTERFACE),
         more=rules.section,
         **_describe_parts(syllabus, parts, rules),
     )
+
+
+def _section_of(page: Path, heading: str) -> str:
+    """Return the text below a heading of a page, or ""."""
+    text = page.read_text(encoding="utf-8", errors="replace")
+    found = re.search(rf"^{re.escape(heading)}\n\n(.*?)\n*(?=^## |\Z)", text, re.DOTALL | re.MULTILINE)
+    return found[1] if found else ""
 
 
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:

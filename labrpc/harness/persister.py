@@ -64,6 +64,10 @@ class Persister:
         with self._mu:
             return self._raftstate
 
+    def ReadState(self) -> bytes:
+        """Do the same as ReadRaftState, for servers of other protocols."""
+        return self.ReadRaftState()
+
     def ReadSnapshot(self) -> bytes:
         with self._mu:
             return self._snapshot

@@ -105,8 +105,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "nargs": "?",
         "const": DEFAULT_CHECK,
         "type": _parse_seconds,
-        "help": "answer 'Am I done?': run the tests with the paper's rules, hunts, the race detector and isolated "
-        f"servers on all cores, and add up the results while the solution is unchanged (default: {DEFAULT_CHECK} s)",
+        "help": "answer 'Am I done?': run the tests in all ways that the lab has, such as hunts, the race detector and "
+        "real threads, on all cores, and add up the results while the solution is unchanged "
+        f"(default: {DEFAULT_CHECK} s)",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
     "--seed": {
@@ -184,7 +185,7 @@ TAKEN_NAMES = pytest.StashKey[list[str]]()
 def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
     """Add the options whose names are free, after all other plugins and conftest.py files have added theirs."""
     taken = pytest_internals.option_names(parser)
-    group = parser.getgroup("lab", "the Raft lab")
+    group = parser.getgroup("lab", "the lab")
     for name, attributes in OPTIONS.items():
         if name not in taken:
             group.addoption(name, dest=_dest(name), **attributes)

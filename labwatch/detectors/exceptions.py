@@ -6,6 +6,7 @@ import ast
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from labwatch import journal as j
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
 from labwatch.findings.finding import CONTEXT, STALL, TIMING, Finding, detects
@@ -27,6 +28,9 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
         yield Finding(facts=list(_state_at(state, state.recording.raised, error.text)), explains=(STALL,))
     elif error and error.line and trial.evidence.source.has_file(error.line.file):
         yield Finding()
+    elif error and (died := next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)):
+        # An isolated server has no traceback here, and a grader's feedback has only the first line of the message.
+        yield Finding(f"the exception was raised {died.where}")
 
 
 def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fact]:

@@ -47,7 +47,6 @@ from labwatch.views.narrator import Narrator, fields_of_reply, method_name
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.
 INSTANT = 0.01  # s. A check that takes less time has only the row with its result.
-LATE = 0.1  # s after which a reply is late
 MAX_COMMAND, MAX_ROW = 16, 400  # characters
 HIDDEN_NOTES = re.compile(r"(start|crash|connect|disconnect) \d+$|the test ends here|    ")  # shown otherwise
 
@@ -339,7 +338,9 @@ def _describe_outcome(call: Call, narration: Narrator[Any]) -> str:
     if call.lost:
         return f"answer lost {said}" if said.startswith("(") else f"answer lost ({said})"
     late = call.returned - call.sent.time
-    return f"{said}, {late:.2f} s late" if late > LATE else said
+    if late <= narration.late:
+        return said
+    return f"{said}, {late:.2f} s late" if late > 0.1 else f"{said}, {1000 * late:.0f} ms late"
 
 
 def _short(value: Any) -> str:

@@ -42,6 +42,7 @@ class RaftNarrator(Narrator[RaftCall]):
 
     protocol = "raft"
     delivered = "ok"
+    late = 0.1  # the rows of the receivers show when a request takes effect
 
     def __init__(self, events: Sequence[j.Event]) -> None:
         self._history = History(events)

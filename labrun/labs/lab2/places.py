@@ -19,7 +19,7 @@ from labwatch.source.call_graph import CallGraph
 from labwatch.source.code_patterns import executed_calls
 from labwatch.source.lines import distinct
 
-RESTORING = {"ReadRaftState", "NewDecoder", "Decode", "loads"}
+RESTORING = {"ReadRaftState", "ReadState", "NewDecoder", "Decode", "loads"}
 
 
 class Places(CallGraph):

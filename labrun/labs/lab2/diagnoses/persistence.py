@@ -50,7 +50,7 @@ def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
     saves = [saved.time for saved in trial.servers[start.server].saves if saved.time < start.time]
     if not saves:
         return Finding(f"{said}; it had saved nothing", places=pointers.saves(trial))
-    lines = trial.source.reads("ReadRaftState")
+    lines = trial.source.reads("ReadRaftState") or trial.source.reads("ReadState")
     if not lines:
         question = "does Make call ReadRaftState of the persister that it receives?"
         return Finding(said, question, places=[trial.source.head("Make")])

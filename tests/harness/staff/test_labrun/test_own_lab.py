@@ -7,10 +7,11 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.labs.own import LabError, own_lab_in
+from labrun.record import from_line
 from staff.support.own_lab_example import FILES, PAGE, write_example
 
 COMMANDS = [line.partition("#")[0].strip() for line in PAGE.splitlines() if line.startswith("pytest")]
-OF_RAFT = re.compile(r"(?<!Read)raft|paper|leader|\bterm|elect|\b[23][A-D]\b", re.IGNORECASE)
+OF_RAFT = re.compile(r"raft|paper|leader|\bterm|elect|\b[23][A-D]\b", re.IGNORECASE)
 
 
 @pytest.fixture
@@ -60,10 +61,12 @@ def test_race_is_found(lab, folder):
         "import threading\n"
         "def test_two_writers(make_config):\n"
         "    with make_config(2) as cfg:\n"
-        "        threads = [threading.Thread(target=cfg.servers[0].write, args=(v,)) for v in 'ab']\n"
+        "        threads = [threading.Thread(target=cfg.servers[0].write, args=(v,)) for v in 'abcdef']\n"
         "        [t.start() for t in threads], [t.join() for t in threads]\n"
     )
-    run(lab, "--solution=mine.py", "--race", "--seed=1").stdout.fnmatch_lines(["*data race on Replica.v*"])
+    run(lab, "--solution=mine.py", "--race", "--seed=1", "--trials=5").stdout.fnmatch_lines(
+        ["*data race on Replica.v*"]
+    )
 
 
 @pytest.mark.parametrize("how", ["--sim", "--sim --isolate"])
@@ -72,6 +75,18 @@ def test_deadlock_is_explained_with_its_line(lab, folder, how):
     result = run(lab, "--solution=mine.py", "-k", "crash", *how.split())
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*mine.py:27*"])
+
+
+def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
+    change(lab, "if args.Version > self.version", "if args.Version > self.vresion")
+    run(lab, "--solution=mine.py", "-k", "crash", "--sim", "--isolate", "--report=report").assert_outcomes(failed=1)
+    (cause,) = from_line((folder / "report/records.jsonl").read_bytes()).causes
+    assert re.fullmatch(r"the exception was raised in Store, .*mine\.py:40", cause)
+
+
+def test_columns_show_the_delay_of_a_reply(lab, folder):
+    result = run(lab, "-k", "lost", "--sim", "--seed=1", "--columns", "--watch=value")
+    assert re.search(r"\d+ ms late", " ".join(re.findall(r"\w+", result.stdout.str())))
 
 
 def test_watch_shows_the_changes_with_their_lines(lab, folder):
