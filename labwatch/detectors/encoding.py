@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from labwatch.findings.examined_trial import AnyTrial
-from labwatch.findings.finding import DEFECT, PITFALL, Finding, detects
+from labwatch.findings.finding import DEFECT, PITFALL, WARNING, Finding, detects
 from labwatch.messages import sent_fields
 from labwatch.source import code_patterns
 
@@ -76,7 +76,7 @@ def _declared_fields(trial: AnyTrial, name: str) -> list[str]:
     return [field.name for field in sent_fields(next(classes, object))]
 
 
-@detects("reused reply", DEFECT)
+@detects("reused reply", DEFECT, explains=(WARNING,))
 def reused_reply(trial: AnyTrial) -> Iterator[Finding]:
     """labgob decoded a reply into an object that already held values. That matters most if it hides a refusal."""
     reused = [complaint for complaint in trial.evidence.complaints if complaint.kind == "used"]

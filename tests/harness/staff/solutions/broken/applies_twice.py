@@ -7,6 +7,7 @@ Part: 2D
 Caught by: TestSnapshotBasic2D: apply error: server N apply out of order, expected index N, got N
 Rate: 90%
 Cause: applies out of order
+Cause: applies again
 """
 
 import raft.raft as base

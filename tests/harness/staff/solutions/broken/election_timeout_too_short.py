@@ -10,6 +10,8 @@ Caught by: TestCount2B: too many RPCs (N) for N second of idleness
 Caught by: TestConcurrentStarts2B: term changed too often
 Rate: 90%
 Cause: heartbeats pause
+Cause: needless election
+Cause: flood
 Cause: surplus RPCs
 """
 

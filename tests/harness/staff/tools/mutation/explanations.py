@@ -32,8 +32,11 @@ def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     """Yield the causes that point elsewhere, and then the number of failures with each aim."""
     counts: Counter[Aim] = Counter()
     leads: Counter[Lead] = Counter()
+    hits: Counter[str] = Counter()
     for name in names:
         for finding in measurement.results.findings(name, measurement.seeds):
+            if finding.step in ("crash", "lab"):
+                hits.update(_hits(finding, measurement.subject.mutants[name]))
             if finding.is_failure:
                 leads[lead(finding, measurement.subject.mutants[name])] += 1
                 counts[found := aim(finding.causes, measurement.subject.mutants[name])] += 1
@@ -41,15 +44,36 @@ def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
                     yield "\n    ".join([f"causes in {finding.test} point elsewhere: {name}", *finding.causes])
     yield f"{counts.total()} failures: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Aim))
     yield "the output names: " + ", ".join(f"{leads[kind]} {kind}" for kind in get_args(Lead))
+    yield "failed lab tests: " + ", ".join(f"{count} {what}" for what, count in hits.items())
 
 
-def lead(finding: Finding, mutant: Mutant) -> Lead:
-    output = "\n".join(finding.output)
-    named = {int(line) for line in re.findall(rf"\b{re.escape(mutant.file.name)}:(\d+)", output)}
+def _hits(finding: Finding, mutant: Mutant) -> dict[str, int]:
+    facts, function = "\n".join(finding.facts), mutant.change.function.partition(".")[0]
+    return {
+        "in all": 1,
+        "facts name the line": int(bool(_lines_in(facts, mutant) & _changed_lines(mutant)[1])),
+        "facts name the function": int(function in _functions_in(facts, mutant)),
+        "causes name the function": int(function in _functions_in("\n".join(finding.causes), mutant)),
+    }
+
+
+def _lines_in(text: str, mutant: Mutant) -> set[int]:
+    return {int(line) for line in re.findall(rf"\b{re.escape(mutant.file.name)}:(\d+)", text)}
+
+
+def _changed_lines(mutant: Mutant) -> tuple[set[int], set[int]]:
+    """Return the numbers of the lines that differ, before and after a change."""
     before, after = ast.unparse(ast.parse(mutant.change.unchanged)), mutant.change.source
     edits = difflib.SequenceMatcher(None, before.splitlines(), after.splitlines(), autojunk=False).get_opcodes()
     old = {n + 1 for kind, first, last, _, _ in edits if kind != "equal" for n in range(first, last)}
     new = {n + 1 for kind, _, _, first, last in edits if kind != "equal" for n in range(first, last)}
+    return old, new
+
+
+def lead(finding: Finding, mutant: Mutant) -> Lead:
+    output = "\n".join(finding.output)
+    named, (old, new) = _lines_in(output, mutant), _changed_lines(mutant)
+    before, after = ast.unparse(ast.parse(mutant.change.unchanged)), mutant.change.source
     if named & new:
         return "changed line"
     changed = _fields_changed(before, old, deep=True) | _fields_changed(after, new, deep=True)

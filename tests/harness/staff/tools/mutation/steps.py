@@ -58,6 +58,7 @@ class Finding:
     cpu: float = 0.0  # s until this finding
     is_failure: bool = False  # and not a warning
     output: tuple[str, ...] = ()  # the failure, its facts and its likely causes, as with --sim
+    facts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -219,7 +220,8 @@ def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessa
     loop = [trial.findings.busy_loop.message] if trial.findings.busy_loop else []
     found = evidence.explain(trial, caught, error)
     output = str(error), *found.facts, *loop, *found.causes
-    return Finding(step, trial.test, message_of(error), (*loop, *found.causes), is_failure=True, output=output)
+    causes = *loop, *found.causes
+    return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output, facts=found.facts)
 
 
 def in_fork(items: Iterator[T]) -> list[T]:
