@@ -51,13 +51,8 @@ class Dispatcher:
     @property
     def found(self) -> list[Finding]:
         """The findings, without the rules whose assumptions the trial has not confirmed."""
-        return [finding for finding in self.findings.first.values() if self._is_confirmed(finding)]
-
-    def _is_confirmed(self, finding: Finding) -> bool:
-        trusts = self._commitment.trusts_successes
-        if finding.kind not in RULES_OF_SUCCESSES:
-            return True
-        return trusts is True or (trusts is None and finding.certainty == "suspected")
+        unconfirmed = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
+        return [f for f in self.findings.first.values() if f.certainty != "proved" or f.kind not in unconfirmed]
 
     @property
     def leader(self) -> int | None:
