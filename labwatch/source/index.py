@@ -192,7 +192,8 @@ class Source:
         """
         arguments = [call.args[0] for call in self.nodes(ast.Call) if name_of(call.func) == "Call" and call.args]
         direct = [argument for argument in arguments if isinstance(argument, ast.Constant)]
-        constants = direct if direct and direct == arguments else self.nodes(ast.Constant)
+        are_all_direct = len(direct) == len(self.attributes("Call")) > 0  # a thread may also get Call as its target
+        constants = direct if are_all_direct else self.nodes(ast.Constant)
         texts = ((node, node.value) for node in constants if isinstance(node.value, str) and " " not in node.value)
         return self.lines_of(node for node, text in texts if plainly(text.rpartition(".")[2]) == plainly(method))
 
