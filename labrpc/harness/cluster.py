@@ -105,11 +105,13 @@ class Cluster(Supervisor):
         self.net.Cleanup()
         self._release_threads()
         self._await_kills(kills)
+        is_kill_stuck = any(kill.is_alive() for kill in kills)  # then the threads that go on are only its consequence
         self._trial.host.close()
         end_waits(self._left_to_harness())
         leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
         try:
-            for line in warn_of_leaks(self._should_have_ended(leaked)):  # raises LeakWarning with -W error
+            culprits = [] if is_kill_stuck else self._should_have_ended(leaked)
+            for line in warn_of_leaks(culprits):  # raises LeakWarning with -W error
                 self._note(line)
         finally:
             self._trial.leaked += end_threads(leaked, self._threads) if leaked else []

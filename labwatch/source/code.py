@@ -86,15 +86,18 @@ class Code:
         statement = self._statement(line)
         return not hasattr(statement, "test") and _condition_of(statement) is not None
 
-    def reads_variables(self, line: Line) -> bool:
-        """Whether a line reads an argument or a local variable of its functions. `if DEBUG:` does not."""
+    def is_setting(self, line: Line) -> bool:
+        """Whether a condition reads no argument or local variable, as `if DEBUG:` and `while True:` do.
+
+        `if False:` is no setting, because a student may have forgotten to switch a needed block on again.
+        """
         statement = self._statement(line)
-        if statement is None:
-            return True
+        if statement is None or (isinstance(statement, ast.If) and isinstance(statement.test, ast.Constant)):
+            return False
         nodes = [node for function in self._source.functions_around(statement) for node in ast.walk(function)]
         local = {node.arg for node in nodes if isinstance(node, ast.arg)}
         local |= {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
-        return not local.isdisjoint(self.names_read(line))
+        return local.isdisjoint(self.names_read(line))
 
     def is_loop(self, line: Line) -> bool:
         return isinstance(self._statement(line), ast.While)

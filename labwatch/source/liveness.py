@@ -24,6 +24,8 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
     for function in functions:
         unvisited[plainly(function.name)].append(function)
     never_true = never_true_branches(files)
+    if is_complete:  # then only lines that ran are blamed, and a fact may show that `if False:` skips a needed line
+        never_true = {branch for branch in never_true if not isinstance(branch.test, ast.Constant)}
     queue = [file.tree.body for file in files]
     queue += [f.body for f in functions if first_statement(f) in ran or (not is_complete and may_run_unmentioned(f))]
     live: set[ast.stmt] = set()

@@ -69,7 +69,7 @@ class Recorder:
         self._modules: set[str] = set()  # the solution's, by name
         self._source = source
         code = Code(source)
-        self._reads_variables = functools.cache(code.reads_variables)  # other conditions tell nothing about a run
+        self._is_setting = functools.cache(code.is_setting)  # such conditions tell nothing about a run
         self._fields_read = functools.cache(lambda line: dict.fromkeys(read[0] for read in code.variables_read(line)))
         self._lines: dict[tuple[int, int], Line] = {}  # by the id of the code and the offset of an instruction
         self._inspector = Inspector(self._modules.__contains__)
@@ -239,7 +239,7 @@ class Recorder:
 
     def _decided(self, target: object, outcome: bool) -> None:
         owner = _owner_of(self._nodes.get(id(target)))
-        if owner is not None and self._reads_variables(line := self._line(next(self._frames()))):
+        if owner is not None and not self._is_setting(line := self._line(next(self._frames()))):
             self._refresh(owner, line)
             time, changes = self._now(), len(self.recording.changes)
             decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes)

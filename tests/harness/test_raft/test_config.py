@@ -329,7 +329,7 @@ class HoldsItsLock(Raft):
 
 
 @pytest.mark.parametrize("end", [lambda cfg: cfg.crash1(0), lambda cfg: cfg.__exit__(None, None, None)])
-@pytest.mark.filterwarnings("ignore::raft.config.LeakWarning")
+@pytest.mark.filterwarnings("error::raft.config.LeakWarning")  # the threads only wait for the same lock
 def test_hanging_kill_fails_and_names_lock_holder(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: Callable[[Config], object]
 ) -> None:

@@ -81,7 +81,7 @@ def _unused_method(statements: list[str], rng: Random) -> ast.stmt:
 
 def _add_to_method(method: ast.FunctionDef, rng: Random, fields: list[str]) -> None:
     decoys = [
-        _branch(rng.choice(["False", "_TRACING"]), rng.choice(PITFALLS + RAFT_CODE)),
+        _branch(rng.choice(["_TRACING", "_TRACING and __debug__"]), rng.choice(PITFALLS + RAFT_CODE)),
         _branch("len(__name__) < 0", rng.choice(PITFALLS)),
         *ast.parse(f"_label = {rng.choice(TEXTS)!r}").body,
     ]

@@ -76,6 +76,12 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestInitialElection2A",
         r"`votes > len\(peers\)` was false.*, with votes = 3  in becomeLeaderIfElected \(@\)",
     ),
+    "a block that is switched off": (
+        "if self.votes > len(self.peers) // 2:",
+        f"if False:{MARK}",
+        "TestInitialElection2A",
+        r"`False` was false.*  in becomeLeaderIfElected \(@\)",
+    ),
     "refused entries": (
         "elif prev > self.lastIndex():",
         f"elif prev >= self.lastIndex():{MARK}",
