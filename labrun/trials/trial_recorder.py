@@ -13,7 +13,6 @@ from labsim import World
 from labsim.race.added_names import add_builtins
 from labwatch import Journal
 from labwatch.source import Source
-from labwatch.state.coverage import add_marks
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
 from labwatch.state.recording import Part
@@ -45,7 +44,6 @@ class TrialRecorder(Recorder):
             from labsim.race.instrument import instrument_tree
 
             instrument_tree(tree)
-        add_marks(tree)
         add_hooks(tree)
         add_builtins(module, self.prepare(module, path))
         return compile(tree, path, "exec", dont_inherit=True)

@@ -16,12 +16,11 @@ Equal values have one place, so an entry is stored once for all servers.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
 from labwatch.picture.data import Trial
-from labwatch.state.recording import Change, Origin, Owner, Recording, fields_after
+from labwatch.state.recording import Change, Origin, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Key, Members, Object, Path, Value, value_text
 from labwatch.views.narrator import microseconds
 
@@ -31,7 +30,7 @@ NONE = -1
 
 
 def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] | None:
-    """Return the data for the last `most` changes of Rafts and services, or None if there are no changes."""
+    """Return the data for the last `most` changes of servers and services, or None if there are no changes."""
     changes = [change for change in recording.changes if not change.owner.is_client]
     if not changes:
         return None
@@ -43,7 +42,7 @@ def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] 
         changes = [*_values_after(changes[: len(changes) - most]), *changes[len(changes) - most :]]
     tables = _Tables()
     owners = [
-        {"server": owner.server, "part": owner.part} | tables.columns(of) for owner, of in _by_owner(changes).items()
+        {"server": owner.server, "part": owner.part} | tables.columns(of) for owner, of in by_owner(changes).items()
     ]
     return {
         "since": microseconds(since),
@@ -63,17 +62,10 @@ def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] 
     }
 
 
-def _by_owner(changes: Sequence[Change]) -> dict[Owner, list[Change]]:
-    found: dict[Owner, list[Change]] = defaultdict(list)
-    for change in changes:
-        found[change.owner].append(change)
-    return found
-
-
 def _values_after(changes: Sequence[Change]) -> list[Change]:
     """Replace changes by the values that they leave in the newest instance of each server. These have no line."""
     origin = Origin(changes[-1].time, 0, "", 0, ())
-    newest = {(owner.part, owner.server): (owner, of) for owner, of in _by_owner(changes).items()}
+    newest = {(owner.part, owner.server): (owner, of) for owner, of in by_owner(changes).items()}
     return [
         Change(owner, origin, (name,), ABSENT, value)
         for owner, of in newest.values()

@@ -31,9 +31,9 @@ class CallGraph:
         classes = {cls.name for cls in source.nodes(ast.ClassDef) if _has_constructor(cls)}
         uses: dict[str, list[ast.AST]] = defaultdict(list)  # by function: the nodes that call it or pass it on
         for node, line in source.lines.items():
-            name = (
-                "" if isinstance(node, ast.Constant) else "__init__" if mentioned(node) in classes else mentioned(node)
-            )
+            if isinstance(node, ast.Constant):
+                continue  # the name of an RPC, which another server handles
+            name = "__init__" if mentioned(node) in classes else mentioned(node)
             if name in self._outermost and self.enclosed(line).function != name:
                 uses[name].append(node)
         self._uses = defaultdict(list, {name: self._enclosed(source.lines_of(of)) for name, of in uses.items()})
@@ -48,14 +48,6 @@ class CallGraph:
     def builder(self, cls: str) -> Line | None:
         """A line in a function that creates an object of a class."""
         return self.source.first(line for line in self._enclosed(self.source.calls_of(cls)) if line.function)
-
-    def has_loop(self, line: Line) -> bool:
-        """Whether the function of this line contains a `while`."""
-        return any(isinstance(node, ast.While) for node in self._nodes_of_function(line))
-
-    def uses(self, line: Line) -> list[Line]:
-        """The lines that call or start the function of this line."""
-        return self._uses[self.enclosed(line).function]
 
     def starters(self, line: Line) -> list[Line]:
         """The executed lines that pass the function of this line on, as to a Thread."""
@@ -98,8 +90,7 @@ class CallGraph:
 
     def _nodes_of_function(self, line: Line) -> list[ast.AST]:
         """The nodes of the outermost function around a line, in order."""
-        statement = self.source.statement(line)
-        functions = self.source.functions_around(statement) if statement else []
+        functions = self.source.functions_at(line)
         inside = set(ast.walk(functions[-1])) if functions else set()
         return self.source.likeliest(node for node in self.source.lines if node in inside)
 

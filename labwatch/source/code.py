@@ -43,8 +43,10 @@ class Code:
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
         """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
         test = _condition_of(self._statement(line))
+        if test is None:
+            return {}
         found = self.local_sources(line) if isinstance(test, ast.Name) else {}
-        for node in ast.walk(test) if test else ():
+        for node in ast.walk(test):
             name, values = "", list[ast.expr]()
             if variable := self._variable(node):
                 name, values = variable[-1], self._results(variable[-1], line)
@@ -187,9 +189,10 @@ class Code:
             yield self._lines[statement], True
         if isinstance(statement, ast.If) and isinstance(statement.body[-1], ast.Return | ast.Continue | ast.Break):
             yield self._lines[statement], False
-        inner = statement.body if isinstance(statement, ast.With) else []
-        for part in statement.orelse if isinstance(statement, ast.If) else inner:
-            yield from self._exits(part)
+        if isinstance(statement, ast.If | ast.With):
+            passed = statement.orelse if isinstance(statement, ast.If) else statement.body
+            for part in passed:
+                yield from self._exits(part)
 
     def _results(self, name: str, caller: Line) -> list[ast.expr]:
         """The expressions that the functions of a name return, in the caller's piece of the solution."""
@@ -199,8 +202,7 @@ class Code:
 
     def _nodes_of_function(self, line: Line) -> list[ast.AST]:
         """The nodes of the innermost function around a line."""
-        statement = self._statement(line)
-        functions = self._source.functions_around(statement) if statement else []
+        functions = self._source.functions_at(line)
         nodes = ast.walk(functions[0]) if functions else ()
         return self._source.likeliest(node for node in nodes if node in self._lines)
 
@@ -213,7 +215,8 @@ class Code:
         if isinstance(parent, ast.Attribute | ast.Subscript) and parent.value is node:
             return ()
         functions = self._source.functions_around(node)
-        return attributes if functions and [root] == [a.arg for a in functions[-1].args.args[:1]] else ()
+        parameters = functions[-1].args.args if functions else []
+        return attributes if parameters and parameters[0].arg == root else ()
 
     def _assigned_values(self, name: ast.Name | ast.Attribute, end: int | None = None) -> Iterator[ast.expr]:
         """The expressions that its function assigns to a local variable, or to one like `reply.Ok`.

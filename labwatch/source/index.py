@@ -103,10 +103,14 @@ class Source:
     def statement(self, line: Line) -> ast.stmt | None:
         return self._files[line.file].statement_at(line.number) if line.file in self._files else None
 
+    def functions_at(self, line: Line) -> list[ast.FunctionDef]:
+        """Return the functions around a line, innermost first."""
+        statement = self.statement(line)
+        return self.functions_around(statement) if statement else []
+
     def enclosed(self, line: Line) -> Line:
         """Return the line with the name of its outermost function; a nested function counts as a part of that one."""
-        statement = self.statement(line)
-        functions = self.functions_around(statement) if statement else []
+        functions = self.functions_at(line)
         return line._replace(function=functions[-1].name) if functions else line
 
     def outside_lambda(self, line: Line) -> Line:

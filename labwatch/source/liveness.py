@@ -30,7 +30,9 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
     queue += [f.body for f in functions if first_statement(f) in ran or (not is_complete and may_run_unmentioned(f))]
     live: set[ast.stmt] = set()
     for block in queue:  # which grows meanwhile
-        for statement in block if block and block[0] not in live else ():
+        if not block or block[0] in live:
+            continue
+        for statement in block:
             live.add(statement)
             if is_docstring(statement):
                 continue

@@ -1,5 +1,6 @@
-"""Instrument a solution for a Recorder: add a call after each condition, and each possible change of an object.
+"""Instrument a solution for a Recorder: add a call before each statement, and after each condition and possible change.
 
+    STATEMENT                 _ran((line, column)); STATEMENT
     self.term = t             self.term = t; _wrote(self, "term")
     self.log[i] = e           (x := self.log)[i] = e; _changed(x); del x
     self.log.append(e)        _called(x := self.log, "append", x.append(e), x := None)
@@ -24,7 +25,7 @@ import ast
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
-from labrpc.harness.source_files import name_of
+from labrpc.harness.source_files import blocks_of, is_docstring, name_of
 from labwatch.source.code import CHANGING_METHODS
 
 PREFIX = "_labsim_state_"  # of all added names. labsim.race.added_names hides those with `_labsim_`
@@ -42,7 +43,10 @@ N = TypeVar("N", bound=ast.stmt | ast.expr)
 
 
 def add_hooks(tree: ast.Module) -> None:
-    """Instrument the functions of a module. It then needs the hooks as builtins, with PREFIX."""
+    """Instrument a module. It then needs the hooks as builtins, with PREFIX."""
+    statements = (node for node in ast.walk(tree) if isinstance(node, ast.Module | ast.stmt))
+    for block in [block for statement in statements for block in blocks_of(statement)]:
+        block[:] = [each for statement in block for each in _reporting_run(statement)]
     _Instrumenter().visit(tree)
     ast.fix_missing_locations(tree)
 
@@ -186,6 +190,13 @@ def _single_targets(targets: list[ast.expr]) -> Iterator[ast.expr]:
             yield from _single_targets(target.elts)
         else:
             yield target.value if isinstance(target, ast.Starred) else target
+
+
+def _reporting_run(statement: ast.stmt) -> list[ast.stmt]:
+    if is_docstring(statement) or getattr(statement, "module", "") == "__future__":  # nothing may precede these
+        return [statement]
+    place = ast.Tuple([ast.Constant(statement.lineno), ast.Constant(statement.col_offset)], ast.Load())
+    return [ast.copy_location(ast.Expr(_hook("ran", place)), statement), statement]
 
 
 def _reporting_call(node: ast.expr, name: str, changed: ast.expr, function: str) -> ast.expr:

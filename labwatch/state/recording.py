@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
@@ -64,9 +64,7 @@ class Change:
     new: Any
     start: int | None = None
     length: int = 0  # of the list afterwards, if `start` is not None
-    is_initial: bool = (
-        False  # whether it was made before the entry point returned, or stands for the time before `since`
-    )
+    is_initial: bool = False  # whether it precedes the return of the entry point, or stands for the time before `since`
 
     @property
     def time(self) -> float:
@@ -76,6 +74,11 @@ class Change:
     def field(self) -> str:
         """The owner's attribute in which the change lies."""
         return str(self.path[0])
+
+    @property
+    def variable(self) -> tuple[str, ...]:
+        """The attributes in the path, without indices and keys (labwatch.source.code.Variable)."""
+        return tuple(step for step in self.path if isinstance(step, str))
 
     def __str__(self) -> str:
         """Describe the change without its origin, as in `vote: 0 -> -1`, or `vote = -1` for a first value."""
@@ -160,24 +163,24 @@ class Recording:
     raised: Raise | None = None  # of the exception that ended the trial
     error: Exception | None = None  # an internal error that ended the recording
 
-    @property
-    def owners(self) -> list[Owner]:
-        return list(dict.fromkeys(change.owner for change in self.changes))
-
     def changes_until(self, time: float) -> list[Change]:
         return self.changes[: bisect_right(self.changes, time, key=lambda change: change.time)]
 
     def fields_at(self, owner: Owner, time: float) -> dict[str, Value]:
         return fields_after(change for change in self.changes_until(time) if change.owner == owner)
 
-    def last_changes(self, owner: Owner, time: float) -> dict[str, Change]:
-        """Return the last change in each of an owner's fields, up to a time."""
-        return {change.field: change for change in self.changes_until(time) if change.owner == owner}
+
+def by_owner(changes: Iterable[Change]) -> dict[Owner, list[Change]]:
+    """Group changes. The result gives [] for any other owner."""
+    found: dict[Owner, list[Change]] = defaultdict(list)
+    for change in changes:
+        found[change.owner].append(change)
+    return found
 
 
-def fields_after(changes: Iterable[Change], fields: dict[str, Value] | None = None) -> dict[str, Value]:
-    """Return an owner's fields after some of its changes, given the fields before them. The default is none."""
-    state: Any = Object("", fields or {})
+def fields_after(changes: Iterable[Change]) -> dict[str, Value]:
+    """Return an owner's fields after its first changes."""
+    state: Any = Object("", {})
     for change in changes:
         state = _changed(state, change.path, change)
     return dict(state.fields)

@@ -46,6 +46,15 @@ ABSENT = Opaque("absent")  # the value of an attribute, key or member that does 
 PRESENT = Opaque("present")
 
 
+def parts_of(value: Value, start: int = 0) -> dict[str | Key, Value]:
+    """Return the attributes or items of a value. The items of a list count from `start`."""
+    if isinstance(value, Object):
+        return dict(value.fields.items())
+    if isinstance(value, tuple):
+        return {Key(index): part for index, part in enumerate(value, start)}
+    return {Key(key): part for key, part in value.items()} if isinstance(value, dict) else {}
+
+
 def path_text(path: Path) -> str:
     steps = (f"[{value_text(step.value, 24)}]" if isinstance(step, Key) else f".{step}" for step in path)
     return "".join(steps).removeprefix(".")

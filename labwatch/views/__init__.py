@@ -1,1 +1,1 @@
-"""Views of a journal: indexes for diagnoses, and its events in words."""
+"""Views of a trial as text: its events in words and columns, the test's steps, and the changes of fields."""

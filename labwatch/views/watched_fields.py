@@ -14,8 +14,9 @@ import difflib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from labwatch.messages import plainly
 from labwatch.state.recording import Change, Recording
-from labwatch.state.values import ABSENT, Key, Object, Path, Value
+from labwatch.state.values import ABSENT, Key, Path, Value, parts_of
 
 MAX_SUGGESTIONS = 3
 
@@ -33,7 +34,7 @@ class Watch:
         for change in recording.changes:
             found: dict[Path, Change] = {}  # two names may match the same change
             for name, steps in wanted:
-                for part in _parts_named(change, steps) if steps[0] == change.field else ():
+                for part in _parts_named(change, steps):
                     self._unknown.pop(name, None)
                     found.setdefault(part.path, part)
             self.changes += found.values()
@@ -51,19 +52,21 @@ class Watch:
 
     def problems(self) -> list[str]:
         """Say which names match nothing and which fields exist, and whether the recording has ended early."""
-        error = self._recording.error
-        found = [f"the recording ended early because of an internal error; please report it: {error!r}"] * bool(error)
+        found = []
+        if error := self._recording.error:
+            found.append(f"the recording ended early because of an internal error; please report it: {error!r}")
         if not self._unknown:
             return found
         if not self._recording.changes:
             return [*found, "no fields were recorded"]
         known: dict[str, dict[str, None]] = {}  # dotted names, by the part that has them
         for change in self._recording.changes:
-            steps = tuple(step for step in change.path if isinstance(step, str))
-            known.setdefault(change.owner.part, {}).update(dict.fromkeys(map(".".join, _names_in(steps, change.new))))
+            dotted = map(".".join, _names_in(change.variable, change.new))
+            known.setdefault(change.owner.part, {}).update(dict.fromkeys(dotted))
         for name in self._unknown:
             similar = _similar_names(name, [other for names in known.values() for other in names])
-            found.append(f"this trial has no field {name}" + f"; did you mean {' or '.join(similar)}?" * bool(similar))
+            advice = f"; did you mean {' or '.join(similar)}?" if similar else ""
+            found.append(f"this trial has no field {name}{advice}")
         for part, names in known.items():
             fields = sorted(name for name in names if "." not in name)
             found.append(f"the fields of the {part} are {', '.join(fields)}")
@@ -72,6 +75,8 @@ class Watch:
 
 def _parts_named(change: Change, steps: Steps) -> Iterator[Change]:
     """Yield a change that lies in the named field, or else the changes that it causes in that field."""
+    if steps[0] != change.field:
+        return
     rest: Steps | None = steps
     for step in change.path:
         rest = _after(rest, step)
@@ -101,25 +106,16 @@ def _differences(
         if old != new:
             yield path, old, new
         return
-    before, after = _parts_of(old, start), _parts_of(new, start)
+    before, after = parts_of(old, start), parts_of(new, start)
     for step in before | after:
         if (rest := _after(steps, step)) is not None:
             yield from _differences((*path, step), before.get(step, ABSENT), after.get(step, ABSENT), rest)
 
 
-def _parts_of(value: Value, start: int = 0) -> dict[str | Key, Value]:
-    """Return the attributes or items of a value. The items of a list count from `start`."""
-    if isinstance(value, Object):
-        return dict(value.fields.items())
-    if isinstance(value, tuple):
-        return {Key(index): part for index, part in enumerate(value, start)}
-    return {Key(key): part for key, part in value.items()} if isinstance(value, dict) else {}
-
-
 def _names_in(steps: Steps, value: Value) -> Iterator[Steps]:
     """Yield the name of a value, and those of the attributes inside it. One item stands for all of its container."""
     yield steps
-    for step, part in _parts_of(value[:1] if isinstance(value, tuple) else value).items():
+    for step, part in parts_of(value[:1] if isinstance(value, tuple) else value).items():
         yield from _names_in(steps if isinstance(step, Key) else (*steps, step), part)
         if isinstance(step, Key):
             break
@@ -129,7 +125,7 @@ def _similar_names(name: str, known: Sequence[str]) -> list[str]:
     """Return the known names whose last part is spelt much like that of `name`, the shortest paths first."""
 
     def spelling(dotted: str) -> str:
-        return dotted.rpartition(".")[2].replace("_", "").lower()
+        return plainly(dotted.rpartition(".")[2])
 
     best = difflib.get_close_matches(spelling(name), set(map(spelling, known)), n=1, cutoff=0.7)
     similar = (other for other in dict.fromkeys(known) if spelling(other) in best)

@@ -14,7 +14,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request, field_of_entry
 from labrun.labs.lab2.model.server_roles import Role, ServerRoles
-from labrun.labs.lab2.variables.log_layout import accepted_in, find_log
+from labrun.labs.lab2.variables.log_layout import find_log
 from labwatch import journal as j
 from labwatch.state.recording import Change
 from labwatch.trial_model import handlers_of
@@ -103,15 +103,20 @@ class RaftNarrator(Narrator[RaftCall]):
                 continue
             new = Election(sent.server, call.term, microseconds(sent.time))
             election = found.setdefault((sent.server, sent.incarnation, call.term), new)
-            servers: list[int] | None = election.lost if call.lost else election.waiting
-            if call.delivered:  # None: the reply has other fields
-                servers = {"yes": election.granted, "no": election.refused}.get(describe_reply(call).partition(",")[0])
-            if servers is not None and sent.to not in servers:
+            if not call.delivered:
+                servers = election.lost if call.lost else election.waiting
+            elif call.reply_term > call.term or call.reply.votegranted is False:
+                servers = election.refused
+            elif call.reply.votegranted:
+                servers = election.granted
+            else:
+                continue  # the reply has other fields
+            if sent.to not in servers:
                 bisect.insort(servers, sent.to)
         return list(found.values())
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
-        return find_log(changes, accepted_in(self._history.accepted), self._first_event)
+        return find_log(changes, self._history.accepted, self._first_event)
 
 
 class _Story:

@@ -6,7 +6,7 @@ import ast
 
 from labwatch.source import Source
 from labwatch.source.call_graph import CallGraph
-from labwatch.source.lines import Line
+from labwatch.source.lines import Line, distinct
 
 
 class ServicePlaces(CallGraph):
@@ -17,10 +17,11 @@ class ServicePlaces(CallGraph):
 
     def clerk(self, kind: str) -> list[Line]:
         """The clerk's method for "Get", "Put" or "Append", or its helper if that one has the Call."""
-        heads = [head for function, head in self.source.functions(kind) if function in self._of_clerk][:1]
+        head = next((head for function, head in self.source.functions(kind) if function in self._of_clerk), None)
+        if head is None:
+            return []
         calling = {(call.file, call.function) for call in self.readers("Call")}
-        candidates = [line for head in heads for line in (head, *self.helpers(head))]
-        return [line for line in candidates if (line.file, line.function) in calling][:1] or heads
+        return [next((line for line in (head, *self.helpers(head)) if (line.file, line.function) in calling), head)]
 
     def handler(self, method: str) -> list[Line]:
         """The handler of a method such as "KVServer.Get", and the functions that pass operations to Start."""
@@ -32,16 +33,20 @@ class ServicePlaces(CallGraph):
 
     def applying(self) -> list[Line]:
         """The function that receives commands from applyCh, and those to which it passes them."""
-        return [line for reader in self._receiver() for line in (reader, *self.helpers(reader, passing="Command"))]
+        receiver = self._receiver()
+        return [receiver, *self.helpers(receiver, passing="Command")] if receiver else []
 
     def restoring(self) -> list[Line]:
         """The functions that encode a snapshot, get one from the persister or the Raft, and decode it."""
-        names = "Encode", "ReadSnapshot", "SnapshotValid", "Decode"
-        return [line for name in names for line in self.readers(name)[:1]]
+        return self.first_readers("Encode", "ReadSnapshot", "SnapshotValid", "Decode")
 
     def trimming(self) -> list[Line]:
         """The functions that decide to make a snapshot."""
-        return [*self.readers("RaftStateSize")[:1], *self._receiver()]
+        return distinct([*self.first_readers("RaftStateSize"), self._receiver()])
 
-    def _receiver(self) -> list[Line]:
-        return (self.readers("CommandValid") or self.readers("Command"))[:1]
+    def first_readers(self, *attributes: str) -> list[Line]:
+        """The first line that reads each attribute, if one does."""
+        return [lines[0] for lines in map(self.readers, attributes) if lines]
+
+    def _receiver(self) -> Line | None:
+        return next(iter(self.first_readers("CommandValid", "Command")), None)

@@ -9,7 +9,7 @@
 
 `dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
 `applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `saved_snapshots`; and with
-hints: `traffic`. They share the facts in `cluster`, and report to `findings`.
+hints: `traffic`. They share a Cluster (labrun.labs.lab2.model), and report to `findings`.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
 Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:

@@ -34,9 +34,7 @@ class Commitment:
     def see_applied(self, e: j.Applied) -> None:
         leader = self._last_led.get(e.server)
         if leader is None or not leader.acknowledged:
-            self.may_know(
-                e, e.index
-            )  # a Raft may save its commitIndex, and apply the entries up to there after a restart
+            self.may_know(e, e.index)  # a Raft may save its commitIndex, and apply up to there after a restart
 
     def see_reply(self, call: RaftCall, leader: Leader, reply: Message, e: j.Delivered) -> None:
         """Note the entries that a reply to a leader may acknowledge."""

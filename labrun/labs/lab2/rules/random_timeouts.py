@@ -36,8 +36,9 @@ def check_timeouts(instances: Sequence[Timeouts], findings: Findings) -> None:
 
     A follower that sleeps for a whole timeout notices silence late, so the candidates also count by themselves.
     """
-    for with_followers in (True, False):
-        measured = [(i, i.as_candidate + i.as_follower * with_followers) for i in instances]
+    in_both_roles = [(i, i.as_candidate + i.as_follower) for i in instances]
+    as_candidates = [(i, i.as_candidate) for i in instances]
+    for measured in (in_both_roles, as_candidates):
         if _is_constant([(times, i.as_candidate) for i, times in measured if times]):
             instance, times = max(measured, key=lambda pair: len(pair[1]))
             text = (

@@ -12,8 +12,8 @@ from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables import Behaviour, Name
-from labrun.labs.lab2.variables.log_layout import accepted_in, find_log
-from labwatch.findings.state_index import StateIndex, Step, is_opaque, variable_of
+from labrun.labs.lab2.variables.log_layout import find_log
+from labwatch.findings.state_index import StateIndex, Step, is_opaque
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Key, Object, Opaque
@@ -25,13 +25,13 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
     for step in state.steps:
         for change in step.changes:
             for name, fits in _evidence(step, change, history.elections):
-                scores[name][variable_of(change)] += 1 if fits else -1
-            if type(change.new) is int and len(change.path) == len(variable_of(change)):
-                scores["applied"][variable_of(change)] += 1 if (change.origin.ident, change.new) in putting else -1
-    if log := find_log(state.recording.changes, accepted_in(history.accepted), min(state.events, default=0)):
+                scores[name][change.variable] += 1 if fits else -1
+            if type(change.new) is int and len(change.path) == len(change.variable):
+                scores["applied"][change.variable] += 1 if (change.origin.ident, change.new) in putting else -1
+    if log := find_log(state.recording.changes, history.accepted, min(state.events, default=0)):
         scores["log"] = Counter([tuple(step for step in log.path if isinstance(step, str))])  # its entries have terms
 
-    recorded = (variable_of(change) for change in state.recording.changes if change.owner.part == "server")
+    recorded = (change.variable for change in state.recording.changes if change.owner.part == "server")
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 

@@ -6,34 +6,21 @@ The log is the list or dict to which a leader adds an item with its term wheneve
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterator, Sequence
 
 from labwatch import journal as j
-from labwatch.state.recording import Change, Owner, fields_after
+from labwatch.state.recording import Change, by_owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value
 from labwatch.views.narrator import LogLayout
 
 
-class Accepted(NamedTuple):
-    """A call of Start that has accepted a command."""
-
-    event: int  # its number in the journal
-    server: int
-    term: int
-    log_index: int
-
-
-def accepted_in(starts: Iterable[j.Took]) -> list[Accepted]:
-    return [Accepted(e.number, e.server, e.term or 0, e.index or 0) for e in starts if e.leads]
-
-
-def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_event: int) -> LogLayout | None:
-    """Return None if no field holds entries. `first_event` is the number of the oldest event in the journal."""
+def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event: int) -> LogLayout | None:
+    """Find the log, given the commands that Start accepted and the number of the journal's oldest event."""
     changes = [change for change in changes if change.owner.part == "server"]
-    starts: dict[tuple[int, int], list[Accepted]] = defaultdict(list)  # by server and term
+    starts: dict[tuple[int, int], list[j.Took]] = defaultdict(list)  # by server and term
     for start in accepted:
-        starts[start.server, start.term].append(start)
+        if start.term is not None:
+            starts[start.server, start.term].append(start)
     seen: Counter[tuple[Path, str | Key]] = Counter()  # how often each candidate has gained items
     added: dict[tuple[Path, str | Key], dict[tuple[int, int], list[Change]]] = defaultdict(lambda: defaultdict(list))
     for change in changes:
@@ -53,7 +40,7 @@ def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_even
         return None
     indices: list[tuple[Value, int]] = []
     for key, found in added[best].items():
-        numbers = sorted(start.log_index for start in starts[key] if start.event > found[0].origin.event)
+        numbers = sorted(start.index or 0 for start in starts[key] if start.number > found[0].origin.event)
         entries = (change.new if change.start is None else change.new[0] for change in found)
         indices += zip(entries, numbers, strict=False)
     return LogLayout(*best, not _is_ever_empty(changes, best[0]), indices)
@@ -61,13 +48,10 @@ def find_log(changes: Sequence[Change], accepted: Sequence[Accepted], first_even
 
 def _is_ever_empty(changes: Sequence[Change], path: Path) -> bool:
     """Whether the list at `path` is empty when Make returns, or after a later edit."""
-    initial: dict[Owner, list[Change]] = defaultdict(list)
-    for change in changes:
-        if change.is_initial:
-            initial[change.owner].append(change)
-        elif change.start is not None and change.path == path and change.length == 0:
-            return True
-    for of in initial.values():
+    edits = (change for change in changes if not change.is_initial and change.start is not None)
+    if any(edit.path == path and edit.length == 0 for edit in edits):
+        return True
+    for of in by_owner(change for change in changes if change.is_initial).values():
         value: Value = Object("", fields_after(of))
         for step in path:
             value = dict(_named_parts(value)).get(step)

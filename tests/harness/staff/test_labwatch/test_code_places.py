@@ -88,7 +88,7 @@ def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
     assert names(places.setters("term")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
     assert names(places.reply_readers(places.calls("RequestVote")[0])) == ["follow"]
     assert places.builder("RequestVoteArgs").function == places.incrementer("term").function == "stand"
-    assert names(places.starters(places.uses(places.incrementer("term"))[0])) == ["__init__"]
+    assert names(places.starters(places.source.head("ticker"))) == ["__init__"]
     assert places.setters("commit") == []
 
 

@@ -12,9 +12,10 @@ from typing import Any
 import pytest
 
 from labrun import HOME
-from labrun.labs.lab2.variables.log_layout import Accepted, find_log
+from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labwatch import picture
+from labwatch.journal import Took
 from labwatch.picture import page, write
 from labwatch.state.recording import Change, Recording
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
@@ -235,7 +236,7 @@ def test_log_is_what_start_adds_to_whatever_its_names(placeholder):
         change(1, "terms_of_peers", {1: Object("Peer", {"term": 4})}),
         change(2, ("book", "rows"), (item(4),), (), start=count, length=count + 1, event=5),
     ]
-    layout = find_log(changes, [Accepted(event=6, server=0, term=4, log_index=31)], first_event=1)
+    layout = find_log(changes, [Took(6, 0.0, 0, 1, "x", index=31, term=4, leads=True)], first_event=1)
     assert layout == (("book", "rows"), "epoch", bool(placeholder), [(item(4), 31)])
 
 

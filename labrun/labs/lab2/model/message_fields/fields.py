@@ -103,7 +103,9 @@ class Fields:
         of the log, in a field that the paper does not have. Before the first snapshot, this number is the same in all
         messages with the same indices; a counter is not. This needs all messages in their order.
         """
-        for name, default in self.own if self.has("prevlogindex") else ():
+        if not self.has("prevlogindex"):
+            return None
+        for name, default in self.own:
             value, known = (message.sent or {}).get(name, default), self._numbers[name]
             if known is not None and type(value) not in (bool, str, bytes):
                 number = repr(value)  # or a dataclass that contains it
