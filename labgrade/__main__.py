@@ -7,6 +7,7 @@ docstrings, 2 for a mistake in the command, 130 after Ctrl-C, and 141 if the rea
 from __future__ import annotations
 
 import argparse
+import contextlib
 import io
 import os
 import sys
@@ -218,16 +219,16 @@ def _policy_file(text: str) -> Path:
 
 
 def _test(text: str) -> str:
-    """A test's full name. Tables show it without "Test"."""
-    return text and f"Test{text.removeprefix('Test')}"
+    """Return a test's full name. Tables show it without "Test", but with the "test" of a function or a file."""
+    return text if not text or text.startswith(("Test", "test")) else f"Test{text}"
 
 
 def _points(text: str) -> tuple[str, float]:
-    test, _, points = text.partition("=")
-    try:
-        return _test(test), float(points)
-    except ValueError:
-        raise argparse.ArgumentTypeError(f"TEST=P, with a test's name and its points, not {text!r}") from None
+    test, _, points = text.rpartition("=")  # the id of a test's parameters may contain one, too
+    with contextlib.suppress(ValueError):
+        if test:
+            return _test(test), float(points)
+    raise argparse.ArgumentTypeError(f"TEST=P, with a test's name and its points, not {text!r}")
 
 
 def _gallery(options: argparse.Namespace) -> int:
