@@ -9,7 +9,8 @@ this:
   so a busy machine fails no trial.
 - If a judge ended by itself, the submission is not graded: a judge runs no line of the submission, so this is an error
   of the lab or of a course's own test.
-- If its test skips itself, the submission is not graded either.
+- If its test skips itself, the submission is not graded either. The same applies if the test has passed, and the
+  teardown of one of its fixtures raises an error.
 - If its test is given up (labgrade.running.give_up), the trial fails without running.
 - If the grading was stopped, the trial runs when the grading is started again.
 """
@@ -86,14 +87,15 @@ class Runner:
         with self.processes.start(block, copy, run) as process:
             cause, reason = self._watch(process, block, run)
         self._collect(block, run)
+        can_be_forged = not (self.grading.isolated(block.stage) or self.grading.trusted)
+        if run.skips and not can_be_forged:
+            skip = next(iter(run.skips.values()))
+            raise Unjudged(f"the test {skip.key.test} {skip.reason}")
         left = block.left
         if cause == "not_run" or not left or self._stop.is_set():  # a signal may have ended the process, too
             return
         if shutil.disk_usage(folder).free < MIN_FREE:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(folder))
-        can_be_forged = not (self.grading.isolated(block.stage) or self.grading.trusted)
-        if not can_be_forged and (skip := run.first_skip()):
-            raise Unjudged(f"the test {skip.key.test} {skip.reason}")
         current = run.current()
         if current is None:  # the submission has not run yet
             raise RuntimeError(f"the process {reason} before the first trial: {process.last_line}")

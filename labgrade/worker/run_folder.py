@@ -45,7 +45,10 @@ Earlier releases ran the trials in the submission's process, and confirmed them 
 MAX_READ = 16_000_000  # bytes of a file that is kept, and of a line; longer lines are not accepted
 LOG = re.compile(r"logs/[\w.-]{1,200}\.log")
 PICTURE = re.compile(r"pictures/[\w.-]{1,200}\.html")
-KEPT = re.compile(rf"plan\.json|ended\.jsonl|box/report/({re.escape(RECORDS)}|{LOG.pattern}|{PICTURE.pattern})")
+KEPT = re.compile(
+    rf"plan\.json|ended\.jsonl|box/{re.escape(OUTCOMES)}"
+    rf"|box/report/({re.escape(RECORDS)}|{LOG.pattern}|{PICTURE.pattern})"
+)
 MAX_LOGS = 200  # logs that are kept of one run, and also the limit for its pictures
 MAX_STORY = 5_000  # characters of the failing scenario that a hunt has found
 MAX_TEXTS = 20  # warnings that are kept of a trial, and also the limit for its broken rules and its causes
@@ -74,6 +77,7 @@ class Run:
         self.box = folder / "box"
         self._plan: Plan | None = None
         self._read: dict[str, int] = {}  # by file: how many bytes `new_records` has read, in whole lines
+        self.skips: dict[Key, Skip] = {}  # the trials without a verdict, as far as `new_records` has read
 
     def prepare(self, plan: Plan, task: Task) -> None:
         """Write the files that the process needs. Raises OSError."""
@@ -90,22 +94,30 @@ class Run:
         return self._plan
 
     def new_records(self) -> Iterator[Record]:
-        """Yield the records written since the last call. Skip damaged lines and trials that are not in the plan.
+        """Yield the records written since the last call. Omit damaged lines and trials that are not in the plan.
 
+        A pass does not count if the process has withdrawn it, as after an error in the teardown of a fixture.
         The names of their logs and pictures are relative to the folder with the submission's results.
         """
         plan = self.plan()
         if plan is None:
             return
         todo, copy = set(plan.todo), f"{plan.copy}/".encode()
+        self.skips |= {skip.key: skip for skip in self._new_skips() if skip.key in todo}
         for name in (f"box/report/{RECORDS}", "ended.jsonl"):
             for line in self._new_lines(name):
                 try:
                     record = from_line(line.replace(copy, b"") if plan.copy else line)
                 except (msgspec.MsgspecError, ValueError):
                     continue
-                if record.key in todo:
+                if record.key in todo and not (record.passed and record.key in self.skips):
                     yield _received(record, plan, f"runs/{self.folder.name}/box/report", grader=name == "ended.jsonl")
+
+    def _new_skips(self) -> Iterator[Skip]:
+        for line in self._new_lines(f"box/{OUTCOMES}"):
+            with contextlib.suppress(msgspec.MsgspecError, ValueError):
+                if isinstance(ending := decode_line(line), Skip):
+                    yield Skip(ending.key, shown(ending.reason))
 
     def _new_lines(self, name: str) -> Iterator[bytes]:
         with contextlib.suppress(OSError), opened(self.folder, name) as file:
@@ -131,7 +143,7 @@ class Run:
     def packed(self) -> dict[str, bytes]:
         """Return the files of the run that are kept, by name. `unpack` writes them on another machine."""
         found: dict[str, bytes] = {}
-        names = ["plan.json", "ended.jsonl", f"box/report/{RECORDS}"]
+        names = ["plan.json", "ended.jsonl", f"box/{OUTCOMES}", f"box/report/{RECORDS}"]
         for files in ("box/report/logs/*", "box/report/pictures/*"):
             names += sorted(str(path.relative_to(self.folder)) for path in self.folder.glob(files))[:MAX_LOGS]
         for name in filter(KEPT.fullmatch, names):
@@ -155,13 +167,6 @@ class Run:
         except (OSError, ValueError, msgspec.MsgspecError):
             return None
         return Key(shown(record.test), record.trial)
-
-    def first_skip(self) -> Skip | None:
-        """Return the first trial that the process has left out, with the reason."""
-        with contextlib.suppress(OSError, ValueError, msgspec.MsgspecError), opened(self.box, OUTCOMES) as file:
-            if isinstance(ending := decode_line(file.readline(MAX_READ)), Skip):
-                return ending
-        return None
 
 
 def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:

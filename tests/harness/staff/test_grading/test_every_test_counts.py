@@ -150,6 +150,17 @@ def test_check_runs_each_saved_scenario(lab: Lab) -> None:
     assert done.stdout.splitlines()[-1].startswith("pytest test_scenario_8.py::TestHunt2A ")
 
 
+@needs_fork
+@pytest.mark.release
+def test_commands_of_the_grader_accept_the_name_of_any_test(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+    Path("test_mine.py").write_text(MARKED + define("test_x", {"n=3": False}))
+    options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
+    ticker = f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py"
+    assert main(["grade", ticker, "--out=out", "--points", "test_x[n=3]=7", *options]) == 0
+    assert main(["explain", "out", "ticker", "test_x[n=3]"]) == 0
+    assert "test_x[n=3]: 7 of 7 points" in capsys.readouterr().out
+
+
 # --- tests that cannot give a verdict ---
 
 PLAIN = "def test_plain():\n    pass\n"
@@ -198,6 +209,17 @@ def untidy():
 def test_untidy(make_config, untidy):
     make_config(1).end()
 """
+
+
+@needs_fork
+@pytest.mark.release
+def test_pass_before_an_error_in_a_teardown_gives_no_points(lab: Lab) -> None:
+    Path("test_mine.py").write_text(MARKED + BAD_TEARDOWN)
+    options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
+    for _ in range(2):  # the second grading reads the stored records
+        main(["grade", f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py", "--out=out", *options])
+        (grade,) = json.loads(Path("out/grades.json").read_text())["submissions"]
+        assert grade["reason"] == "the test test_untidy has an error in its teardown: ValueError: no broom"
 
 
 @pytest.mark.release
