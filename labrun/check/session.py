@@ -29,11 +29,13 @@ from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.lab_files import HOME, MANIFEST
 from labrun.labs import LABS, lab_of_test
-from labrun.labs.own import own_lab_around
+from labrun.labs.own import FILE_NAME, own_lab_around
 from labrun.labs.record import Lab
+from labrun.solution.locate import find
 from labrun.version import lab_version
 
-FILES_OF_TESTS = ("test_*.py", "*_test.py", "conftest.py", "lab.toml")
+CONFTEST = "conftest.py"
+FILES_OF_TESTS = ("test_*.py", "*_test.py", CONFTEST, FILE_NAME)
 SECONDS_BETWEEN_LINES = 0.25  # of progress
 ROWS_AROUND = 3  # the title, an empty line above it, and the prompt
 
@@ -108,9 +110,7 @@ class CheckSession:
         solutions = get_settings(self._config).solutions
         labs = {_lab_of(item) for item in items}
         files = {file for lab in labs for solution in solutions.of(lab) for file in solution.likely_files()}
-        for folder in {item.path.parent for item in items}:
-            files.update(file for pattern in FILES_OF_TESTS for file in folder.glob(pattern))
-        return files | {item.path for item in items}
+        return files | _files_of_tests({item.path for item in items}, self._config.rootpath)
 
     def _version(self, files: Iterable[Path]) -> str:
         """Return a digest of these files, the lab and the way of grading."""
@@ -182,6 +182,16 @@ class CheckSession:
         height = shutil.get_terminal_size().lines - ROWS_AROUND
         for line in screen.lines(terminal_width(self._config), height):
             reporter.write_line(line)
+
+
+def _files_of_tests(selected: set[Path], root: Path) -> set[Path]:
+    """Return the files of tests in the folders of the `selected` ones, with their settings and helper modules."""
+    files = set(selected)
+    for folder in {file.parent for file in selected}:
+        files.update(file for pattern in FILES_OF_TESTS for file in folder.glob(pattern))
+        files.update(file for above in folder.parents if above.is_relative_to(root) for file in above.glob(CONFTEST))
+    programs = [file for file in files if file.suffix == ".py" and file.is_file()]
+    return files.union(*(find(str(file), file.parent).likely_files() for file in programs))
 
 
 def _parts_of(items: Sequence[pytest.Item]) -> list[Part]:

@@ -101,6 +101,7 @@ def test_job_that_cannot_start_says_why() -> None:
 # The trial says where it runs, and then waits for its end.
 WAITS = f"""{MARKED}
 import pathlib, tempfile, time
+import helpers
 
 @pytest.fixture
 def waiting(request):
@@ -119,6 +120,7 @@ needs_signals = pytest.mark.skipif(sys.platform == "win32", reason="the test sen
 def check(lab: Lab) -> Iterator[subprocess.Popen[str]]:
     """A running check of WAITS."""
     Path("test_waits.py").write_text(WAITS)
+    Path("helpers.py").touch()
     shutil.copy(REPOSITORY / "raft/raft.py", "my.py")
     command = [sys.executable, "-m", "pytest", "test_waits.py", "--raft=my.py", *CHECK]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
@@ -165,12 +167,13 @@ def test_killed_job_is_started_again_and_then_reported(check: subprocess.Popen) 
 
 
 @pytest.mark.release
-def test_edit_stops_the_check(check: subprocess.Popen) -> None:
+@pytest.mark.parametrize("file", ["my.py", "helpers.py"])
+def test_edit_stops_the_check(check: subprocess.Popen, file: str) -> None:
     waiting_job()
-    Path("my.py").write_text("def half_typed(")
+    Path(file).write_text("def half_typed(")
     output = check.communicate()[0]
     assert check.returncode == pytest.ExitCode.INTERRUPTED
-    assert "my.py changed during the check" in output
+    assert f"{file} changed during the check" in output
     assert "FAILED" not in output
 
 
