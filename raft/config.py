@@ -73,6 +73,7 @@ class Trial(shared.Trial):
         host: Host | None = None,
     ) -> None:
         super().__init__({"raft": make}, seed, out, observer, host)
+        self.wrap_raft: Callable[[Raft], Raft] = lambda rf: rf  # applied to each Raft that the test may call
 
     @classmethod
     def of(
@@ -100,6 +101,7 @@ class Config(shared.Config):
 
     _long_delays = True
     _callers = (*shared.Config._callers, __name__, "raft._harness.observed_raft", "raft._harness.services")
+    _trial: Trial
 
     def __init__(self, trial: Trial, n: int, unreliable: bool, snapshot: bool) -> None:
         self._snapshot_interval = SnapShotInterval if snapshot else None
@@ -314,7 +316,7 @@ class Config(shared.Config):
 
     def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
         """Let the test use a Raft, and the observer follow it."""
-        instance.made = rf
+        instance.made = self._trial.wrap_raft(rf)
         observed = ObservedRaft(cast(Raft, Proxy(instance, self._call)), i, instance.incarnation, self._observer)
         self._keep(i, instance, observed)
         return cast(Raft, observed)

@@ -41,7 +41,7 @@ class Cluster(Supervisor):
     def __init__(self, trial: BaseTrial) -> None:
         super().__init__(trial)
         self.rng = random.Random(f"{trial.seed}:config")
-        self.net = labrpc.MakeNetwork(random.Random(f"{trial.seed}:network"), self._observer)
+        self.net = trial.network(random.Random(f"{trial.seed}:network"))
         self._links = Links(self.net, self._observer)
         self._numbers_of_groups: list[range] = []
         self._client_numbers = itertools.count(-1, -1)

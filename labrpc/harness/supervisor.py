@@ -35,7 +35,7 @@ class Supervisor:
         self._excepthook_before = threading.excepthook
         threading.excepthook = self._thread_died
         self._test_thread = threading.get_ident()
-        self._observer = complete(trial.observer)
+        self._observer = trial.complete_observer = complete(trial.observer)  # a caller may have replaced it
         self._checks = Checks(trial.observer)
 
     def seconds(self) -> float:

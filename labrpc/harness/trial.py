@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import random
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,7 +12,7 @@ from typing import Any, Literal, Protocol, Self
 import labrpc
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import Observer, complete
 from labrpc.harness.thread_report import describe_thread, list_threads
 from labrpc.harness.threads import SelfDeadlock, Stacks, ThreadFacts
 from labrpc.harness.wording import MAX_TEXT
@@ -103,6 +104,7 @@ class BaseTrial:
         self.seed = seed
         self.out = out
         self.observer = observer
+        self.complete_observer = complete(observer)  # the same with all methods, which the harness calls
         self._host = host
         self.figures: Figures | None = None  # set by `end`, or by clean-up if the test did not reach `end`
         self.events: list[Step] = []  # the log: each method that the test called, with its time
@@ -129,6 +131,10 @@ class BaseTrial:
         end, threads = f"the test ends here: {error}", list_threads(places)
         self.events += [Step(seconds, end, "end"), *(Step(seconds, line, "thread") for line in threads)]
         return [f"{end}; its threads are", *threads]
+
+    def network(self, rng: random.Random) -> labrpc.Network:
+        """Return the network for the servers."""
+        return labrpc.MakeNetwork(rng, self.complete_observer)
 
     def make_instance(self, name: str, role: str, instance: Instance, *args: Any) -> Any:
         """Let the host call the solution's function for a role, and return the result. `name` is for messages."""

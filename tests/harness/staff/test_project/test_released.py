@@ -12,13 +12,16 @@ import json
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+import raft.skeleton
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.record import Record
 from labsim import SimulationError, World
+from raft.config import Trial
 
 NAMES = {
     "labgob": """LabDecoder LabEncoder LabgobError LabgobWarning NewDecoder NewEncoder Register RegisterName decode
@@ -68,6 +71,21 @@ def test_documented_names_can_be_imported(module: str) -> None:
 def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
     program = "from labwatch.columns import columns; import labwatch.paper, labsim.race; labsim.scheduler.Wakeups()"
     subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)
+
+
+def test_trial_lets_its_caller_make_the_network_and_wrap_each_raft() -> None:
+    networks = []
+
+    class OwnTrial(Trial):
+        def network(self, rng):
+            networks.append(super().network(rng))
+            return networks[-1]
+
+    trial = OwnTrial(raft.skeleton.Make, "1", print)
+    trial.wrap_raft = lambda rf: SimpleNamespace(GetState=lambda: (7, True), Kill=rf.Kill)
+    with trial.make_config(1) as cfg:
+        assert networks == [cfg.net]
+        assert cfg.rafts[0].GetState() == (7, True)
 
 
 def test_launcher_uses_the_callers_way_to_start_fork_servers(lab: Lab) -> None:
