@@ -299,8 +299,9 @@ def _status(options: argparse.Namespace) -> None:
 def _explain(options: argparse.Namespace) -> None:
     name = _find_name(options)
     print("\n".join(texts.explain(options.out, name, options.test)), flush=True)
-    for line in explain_halves(options.out.absolute(), name, options.test) if options.which_half else ():
-        print(line, flush=True)
+    if options.which_half:
+        for line in explain_halves(options.out.absolute(), name, options.test):
+            print(line, flush=True)
 
 
 def _repeat(options: argparse.Namespace) -> None:

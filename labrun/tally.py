@@ -38,7 +38,7 @@ class Tally:
 
     @classmethod
     def of(cls, records: Iterable[Record]) -> Tally:
-        """Count every record as a trial of its own. Those of several runs may have equal numbers."""
+        """Count every record as a trial of its own. Records of several runs may have equal numbers."""
         tally = cls()
         for number, record in enumerate(records):
             tally.add(record.changed(trial=number))

@@ -231,7 +231,8 @@ def _remarks(tests: Sequence[TestGrade]) -> list[str]:
     for kind in kinds.values():
         passed = sum(trials for *_, trials in kind)
         names = listed([*dict.fromkeys(test for test, *_ in kind)])
-        remarks.append(f"{names}: {kind[0][1]}" + f" (in {counted(passed, 'trial')} that passed)" * bool(passed))
+        where = f" (in {counted(passed, 'trial')} that passed)" if passed else ""
+        remarks.append(f"{names}: {kind[0][1]}{where}")
     rest = len(remarks) - MAX_REMARKS
     return remarks if rest <= 0 else [*remarks[:MAX_REMARKS], f"and {rest} other remarks"]
 

@@ -54,7 +54,7 @@ def how_to_get_facts(failure: Failure | HuntResult) -> str:
     words = failure.repeat.split()
     if not words or failure.cause not in ("lab", "died", "paper"):
         return ""
-    steps = ["remove --isolate"] * ("--isolate" in words)
+    steps = ["remove --isolate"] if "--isolate" in words else []
     if "--hunt" not in words and (steps or "--sim" not in words):
         steps.append("add --trials 20" if "--sim" in words else "add --sim --trials 20")
     return f"To see which lines changed your servers' fields, {' and '.join(steps) or 'run this command'}."
@@ -64,14 +64,20 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
     """A row for each submission, with its first failure."""
     paper, named = grading.paper != "off", any(g.names for g in grades)
     titles = [test.removeprefix("Test") for test in tests]
-    rows = [["submission", *["student"] * named, "score", *titles, *["paper"] * paper, ""]]
+
+    def row(name: str, student: str, results: list[str], rules: str, remarks: str) -> list[str]:
+        who = [name, student] if named else [name]
+        return [*who, *results, rules, remarks] if paper else [*who, *results, remarks]
+
+    rows = [row("submission", "student", ["score", *titles], "paper", "")]
     for g in grades:
         score = "none" if g.withheld or could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
         remarks = "; ".join(filter(None, [g.lateness, first_failure(g)[:MESSAGE]]))
-        rows.append([g.name, *[g.names[:NAMES]] * named, score, *counts, *[paper_summary(g) or "-"] * paper, remarks])
+        rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", remarks))
     submitted, trials = counted(len(grades), "submission"), counted(grading.all_trials, "trial")
-    lines = [f"{submitted}, {trials} from seed {grading.seed} on, {grading.mode}:", *table(rows, left=1 + named)]
+    heading = f"{submitted}, {trials} from seed {grading.seed} on, {grading.mode}:"
+    lines = [heading, *table(rows, left=2 if named else 1)]
     if loads := sum(t.loads for g in grades for t in g.tests):
         lines += ["", f"run again, as the machine was too busy to judge: {counted(loads, 'trial')}"]
     return lines
@@ -95,7 +101,8 @@ def first_failure(g: Grade) -> str:
 def describe_submission(g: Grade) -> list[str]:
     """The lines that a student reads above the results of the tests."""
     judged = f"judged by lab {g.lab}; the digest of the submission begins with {g.digest[:12]}" if g.lab else ""
-    graded, unchecked = f"graded: {g.solution}" * bool(g.solution), (f"paper: {rule}" for rule in _unchecked(g))
+    graded = f"graded: {g.solution}" if g.solution else ""
+    unchecked = [f"paper: {rule}" for rule in _unchecked(g)]
     return list(filter(None, [g.lateness, g.reason, graded, *g.notes, *unchecked, judged]))
 
 
@@ -105,12 +112,14 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
     who = f"{g.name} ({g.names})" if g.names else g.name
     score = "no score" if g.withheld or could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
     lines = [f"{who}: {score}", *describe_submission(g)]
-    for t in g.tests if not g.reason else ():
-        if test in ("", t.test):
+    for t in g.tests:
+        if test in ("", t.test) and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
             lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
             lines += [f"  warning: {warning} (in {count} trials)" for warning, count in t.warnings.items()]
-    for found in g.hunted if not test else ():
+    if test:
+        return lines
+    for found in g.hunted:
         lines += ["", hunt_summary(found), *(f"    {line}".rstrip() for line in found.story.splitlines())]
         lines += [f"  {line}" for line in (f"repeat with: {found.repeat}", how_to_get_facts(found)) if line]
     return lines

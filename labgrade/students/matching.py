@@ -62,8 +62,8 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
     matches.replaced = {s.name: newer[s.path] for s in submissions if s.path in newer}
     submissions = [s for s in submissions if s.name not in matches.replaced]
     for s in submissions:
-        for file in read.unclear_files(s)[:1]:
-            matches.unclear[s.name] = file, read.remaining(file)
+        if files := read.unclear_files(s):
+            matches.unclear[s.name] = files[0], read.remaining(files[0])
     if roster is None or read.lookup is None:
         return matches
     sizes = Counter(student.group for student in roster.students)

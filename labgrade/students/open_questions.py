@@ -18,8 +18,9 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
     """The question that holds back the score of a submission in the grades folder `out`; "" if there is none."""
     if s.name in matches.unclear:
         file, readings = matches.unclear[s.name]
-        has_plain = not all(name.platform for name in readings)
-        users = choices(readings) + ", or the student's name for a file from elsewhere" * has_plain
+        users = choices(readings)
+        if not all(name.platform for name in readings):
+            users += ", or the student's name for a file from elsewhere"
         return (
             f"{one_line(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class "
             f"list and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"

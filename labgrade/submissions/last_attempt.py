@@ -55,9 +55,7 @@ class Attempt:
     doubts: list[str] = field(default_factory=list)  # which candidates were left out
     undecided: list[str] = field(default_factory=list)  # labels of the candidates among which a person must choose
     contests: list[list[Candidate]] = field(default_factory=list)  # the candidates that competed with each other
-    solutions: list[HandedInFile] = field(
-        default_factory=list
-    )  # of several uploads, those with the solution that counts
+    solutions: list[HandedInFile] = field(default_factory=list)  # of several uploads, those whose solution counts
 
     def came_after(self, new: Candidate, old: Candidate) -> bool:
         """Whether the platform's numbers or times show that `new` is from a later attempt."""

@@ -177,8 +177,10 @@ class Stacks:
         """The lock that the thread's current line takes: the frame, the lock as the source writes it, and the lock."""
         frames = (f for f in self._frames[thread] if not _is_infrastructure(f))
         frame = next(frames, None)
-        for path in locks_at(frame.f_code, frame.f_lasti).taken if frame else ():
-            if frame and (lock := _lock(frame, path)) is not None:
+        if frame is None:
+            return None
+        for path in locks_at(frame.f_code, frame.f_lasti).taken:
+            if (lock := _lock(frame, path)) is not None:
                 return frame, path, lock
         return None
 

@@ -140,12 +140,18 @@ class Runner:
             for process in list(self._processes):
                 if needed.isdisjoint((process.job.check, test) for test, _ in process.waiting):
                     self._stop(process)
-            for check in checks if self._time_left() > 0 else ():
-                while len(self._processes) < self.cores and self._start(self.planner.first_trials(part, check, among)):
-                    pass
+            if self._time_left() > 0:
+                for check in checks:
+                    self._start_first_trials(part, check, among)
             if not self._processes:
                 return
             self._wait(part)
+
+    def _start_first_trials(self, part: Part, check: Check, among: Collection[str]) -> None:
+        """Fill the free cores with jobs for those of the tests `among` that have had no trial."""
+        while len(self._processes) < self.cores:
+            if not self._start(self.planner.first_trials(part, check, among)):
+                return
 
     # --- processes ---
 

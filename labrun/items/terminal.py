@@ -183,7 +183,8 @@ class Terminal:
         self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
         causes = [f"likely cause: {cause}" for cause in record.causes]
         facts = [f"  {fact}" for fact in record.facts]
-        for line in [record.message, *facts, *causes, *[f"repeat with: {record.repeat}"] * no_summary]:
+        repeat = [f"repeat with: {record.repeat}"] if no_summary else []
+        for line in [record.message, *facts, *causes, *repeat]:
             self._write(self._wrapped(f"    {line}"), report.nodeid)
 
     def _show_watched(self, report: pytest.TestReport) -> None:
@@ -289,7 +290,7 @@ class Terminal:
         """
         width, repeated = terminal_width(self.config), []
         if self._is_terminal and screen and len(shown) == 1 and get_settings(self.config).trials == 1:
-            repeated = [REPEAT_WITH, *[LIKELY_CAUSES] * screen.has_all_causes]
+            repeated = [REPEAT_WITH, LIKELY_CAUSES] if screen.has_all_causes else [REPEAT_WITH]
         for report in shown:
             if hasattr(report, "lab"):
                 report.sections = self._formatted([s for s in report.sections if s[0] not in repeated])

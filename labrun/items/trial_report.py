@@ -262,7 +262,8 @@ class TrialReport:
     def _watched_sections(self, *, failed: bool) -> list[Section]:
         """Return the output of --watch for a trial without a failure's report: the list of changes, or the columns."""
         if self._watch is None:
-            sections = [(WATCHED, "a hunt shows the fields only of a scenario that fails")] * bool(self._settings.hunt)
+            note = "a hunt shows the fields only of a scenario that fails" if self._settings.hunt else ""
+            sections = [(WATCHED, note)]
         elif self._settings.columns and not failed:
             problems = "\n".join(map(shown, self._watch.problems()))
             sections = [(COLUMNS, self._columns(last=None)), (WATCHED, problems)]

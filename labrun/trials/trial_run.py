@@ -101,10 +101,6 @@ class TrialRun(ABC):
         return self.solutions.lab
 
     @property
-    def service(self) -> Solution | None:
-        return self.solutions.pieces[1] if len(self.solutions.pieces) > 1 else None
-
-    @property
     def streams(self) -> str:
         """The prefix of the names of the trial's random streams, as in `random.Random(f"{streams}:network")`."""
         return f"{self.seed}:{self.test}{self.case}"
@@ -116,8 +112,8 @@ class TrialRun(ABC):
 
     def source(self, error: BaseException | None = None) -> Source:
         """Index the source of the solutions. The recording, or else the stacks, tell which lines have run."""
-        places = [place for thread in (self.trial.threads if self.trial else ()) for place in thread.stack]
-        seen = [(place.file, place.line) for place in places]
+        threads = self.trial.threads if self.trial else ()
+        seen = [(place.file, place.line) for thread in threads for place in thread.stack]
         for raised in filter(None, (error, error and error.__cause__)):
             seen += [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(raised.__traceback__)]
         files = (solution.likely_files()[:MAX_FILES] for solution in self.solutions)

@@ -1,7 +1,7 @@
 """Find a loop of the solution that never waits, and so uses all processor time and keeps other threads from running.
 
 On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at stacks only while the
-same threads keep using most of the process's time; a correct Raft waits, or spreads its work over many threads.
+same threads keep using most of the process's time; a correct server waits, or spreads its work over many threads.
 A correct thread that is sampled is nearly always found in a call that waits, because another thread can only interrupt
 it after it has computed for 5 ms.
 """
@@ -67,7 +67,9 @@ def loop_around(places: Iterable[Place]) -> BusyLoop | None:
     for path, line in places:
         file = read_source(path)
         statement = file.statement_at(line)
-        for node in file.around(statement) if statement else ():
+        if statement is None:
+            continue
+        for node in file.around(statement):
             if isinstance(node, ast.While) and file.nodes[node] and not _always_sleeps(node):
                 loops.append((any(map(_is_sleep, ast.walk(node))), BusyLoop(path, node.lineno, file.nodes[node])))
     return min(reversed(loops), key=lambda loop: loop[0])[1] if loops else None

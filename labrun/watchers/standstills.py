@@ -1,4 +1,4 @@
-"""Notice when a busy machine does not let a trial in real time run. Then a correct Raft may fail.
+"""Notice when a busy machine does not let a trial in real time run. Then a correct solution may fail.
 
 labrun.trials.busy_machine draws the conclusion.
 """
