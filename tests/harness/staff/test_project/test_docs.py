@@ -108,7 +108,7 @@ def test_links_between_pages_are_valid() -> None:
 
 def test_documented_files_exist() -> None:
     for name in re.findall(r"`((?:lab\w+|raft|kvraft|tests)/[\w/.-]*)`", ALL):
-        assert (REPOSITORY / name).exists() or name == "labtools/", name  # a folder of handouts
+        assert (REPOSITORY / name).exists(), name
 
 
 def test_readme_lists_every_page() -> None:
