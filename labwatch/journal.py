@@ -152,6 +152,11 @@ class Sent(OfCall, gc=True):  # the request's classes can lead back to the journ
     to: int
     request: Request
 
+    @property
+    def method_name(self) -> str:
+        """The method without its service, such as "Put"."""
+        return self.request.method.rpartition(".")[2]
+
 
 class Reached(OfCall): ...
 

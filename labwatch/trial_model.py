@@ -49,7 +49,7 @@ class Call(msgspec.Struct, eq=False):
 class Server:
     """The events of one server, in all its incarnations."""
 
-    starts: list[float] = field(default_factory=list)  # s
+    starts: list[j.Start] = field(default_factory=list)
     crashes: dict[int, float] = field(default_factory=dict)  # by incarnation, s
     saves: list[j.Saved] = field(default_factory=list)
     connected: list[tuple[float, bool]] = field(default_factory=list)  # s; false also in the minority of a partition
@@ -110,7 +110,7 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
 
     def see_start(self, e: j.Start) -> None:
         self.live[e.server] = e.incarnation
-        self.servers[e.server].starts.append(e.time)
+        self.servers[e.server].starts.append(e)
 
     def see_crash(self, e: j.Crash) -> None:
         self.live.pop(e.server, None)

@@ -23,7 +23,7 @@ def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
     replies: dict[str, list[bytes]] = defaultdict(list)
     for call in trial.calls.values():
         if call.delivered and sent_fields(call.sent.request.reply_type):
-            replies[call.sent.request.method.rpartition(".")[2]].append(call.delivered.reply)
+            replies[call.sent.method_name].append(call.delivered.reply)
     for name, of_method in replies.items():
         for line, action in code_patterns.lost_replies(trial.source, name):
             if not any(map(labgob.decode_plain, set(of_method))):
@@ -52,7 +52,7 @@ def late_binding(trial: AnyTrial) -> Iterator[Finding]:
         if first.server >= 0 and times > 1 and missing:  # a client need not call all servers
             yield Finding(
                 f"at {time_of(first)} server {first.server} sent {times} of {len(burst)} "
-                f"{first.request.method.rpartition('.')[2]} requests to server {to} and none to "
+                f"{first.method_name} requests to server {to} and none to "
                 f"{named_servers(missing)}: the function at {line} reads `{variable}` when it runs, after the loop has "
                 "changed it; pass it as an argument",
                 blamed=line,

@@ -6,8 +6,8 @@ A lab derives its own model from ExaminedTrial, and overrides the methods that d
 from __future__ import annotations
 
 import functools
-from collections.abc import Hashable, Iterator, Mapping
-from typing import Any, TypeVar
+from collections.abc import Hashable, Iterator
+from typing import Any
 
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
@@ -16,8 +16,6 @@ from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable
 from labwatch.trial_model import Call, CallType, PlainModel, Server, ServerType, TrialModel
-
-EventType = TypeVar("EventType", bound=j.OfServer)
 
 
 class ExaminedTrial(TrialModel[CallType, ServerType]):
@@ -38,20 +36,6 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
         """The changes of fields, if they were recorded."""
         recording = self.evidence.recording
         return StateIndex(recording, self, self.evidence) if recording else None
-
-    def events_of(self, server: int, *kinds: type[EventType]) -> list[EventType]:
-        return [event for event in self._by_server[server] if isinstance(event, kinds)]
-
-    @functools.cached_property
-    def _by_server(self) -> Mapping[int, list[j.OfServer]]:
-        found: dict[int, list[j.OfServer]] = {server: [] for server in self.servers}
-        for event in j.before_clean_up(self.evidence.journal.events):
-            if isinstance(event, j.OfServer) and not isinstance(event, j.OfCall):
-                found.setdefault(event.server, []).append(event)
-        return found
-
-    def handler_of(self, call: Call) -> Line | None:
-        return self.source.head(call.sent.request.method.rpartition(".")[2])
 
     # --- what depends on the protocol ---
 

@@ -38,7 +38,7 @@ def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
     if finding.places:
         return distinct(finding.places)
     calls = (trial.calls.get(event.call) for event in reversed(finding.events) if isinstance(event, j.Began | j.Ended))
-    handlers = [trial.handler_of(call) for call in calls if call]
+    handlers = [trial.source.head(call.sent.method_name) for call in calls if call]
     writers = trial.writers(finding.variables[0]) if finding.variables else []
     return distinct([*handlers, *writers])
 

@@ -34,7 +34,7 @@ def busiest_senders(state: StateIndex[Any], requests: Iterable[j.Sent]) -> Itera
 def _describe_group(state: StateIndex[Any], group: list[tuple[j.Sent, Origin]]) -> Iterator[Fact]:
     """Describe RPCs of one server and method, which one line has sent in threads that one line has started."""
     (first, _), (last, origin) = group[0], group[-1]
-    owner, method = state.owner_of(last), last.request.method.rpartition(".")[2]
+    owner, method = state.owner_of(last), last.method_name
     threads = Counter(each.ident for _, each in group)
     yield state.action(origin, owner, f"had sent {len(group)} {method} from here since {first.time:.3f} s")
 

@@ -345,7 +345,7 @@ def quote_request(call: Call) -> str:
             shown.append(f"{name}={value}")
         elif type(value) is list and value:
             shown.append(f"{name}: {counted(len(value), 'item')}")
-    return f"{request.method.rpartition('.')[2]}({', '.join(shown)}) of server {call.sent.server}"
+    return f"{call.sent.method_name}({', '.join(shown)}) of server {call.sent.server}"
 
 
 def is_opaque(value: Value) -> bool:

@@ -108,7 +108,7 @@ class PlainNarrator(Narrator[Call]):
 
 def method_name(call: Call) -> str:
     """Return the name of a Call's method without its service, such as "Put"."""
-    return call.sent.request.method.rpartition(".")[2][:MAX_METHOD]
+    return call.sent.method_name[:MAX_METHOD]
 
 
 def fields_of_reply(call: Call) -> str:

@@ -28,12 +28,12 @@ def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
     for server, call in sorted(first.items()):
         later = answered_at(call) + 1.0
         state = trial.servers[server]
-        if trial.end > later and state.was_connected(answered_at(call), later) and not state.put:
+        if trial.end > later and state.was_connected(answered_at(call), later) and not state.has_put:
             silent[server] = call
     if not silent:
         return
     call = min(silent.values(), key=answered_at)
-    others = [s for s, state in trial.servers.items() if state.put]
+    others = [s for s, state in trial.servers.items() if state.has_put]
     if others:
         least = min(call.commit for call in silent.values())
         yield Finding(
@@ -159,11 +159,10 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
     """
     made = [snapshot for known in trial.servers.values() for snapshot in known.snapshots]
     rejected = _rejected(trial)  # otherwise an entry may follow a newer snapshot which CondInstallSnapshot has refused
-    for server, known in sorted(trial.servers.items()):
+    for _, known in sorted(trial.servers.items()):
         if known.ignored:
             continue
-        entries = [put for put in trial.events_of(server, j.Applied) if type(put.index) is int]
-        for incarnation, of_instance in itertools.groupby(entries, key=lambda put: put.incarnation):
+        for incarnation, of_instance in itertools.groupby(known.applied, key=lambda put: put.incarnation):
             snapshots = [e for e in known.applied_snapshots if e.incarnation == incarnation]
             sizes = _restored_sizes(known, incarnation)
             covered = {snapshot.index for snapshot in made if snapshot.size and snapshot.size in sizes}
@@ -175,7 +174,7 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
                 is_overtaken = rejected and put.time > trial.end - REACTION_TIME and max(ends, default=0) >= put.index
                 if expected and (put.index not in expected or is_overtaken):
                     gap = _describe_gap(trial, put, max({last} | ends), sorted(covered))
-                    yield replace(gap, events=[*_before(trial, put), put], variables=("applied", "base", "commit"))
+                    yield replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
                 last, expected = put.index, {put.index + 1}
 
 
@@ -185,10 +184,10 @@ def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
     failure = next((e for e in trial.evidence.journal.events if isinstance(e, j.Failed)), None)
     if not (_rejected(trial) and failure and failure.background):
         return
-    puts = (put for server in trial.servers for put in _messages_of(trial, server) if put.number < failure.number)
+    puts = (put for known in trial.servers.values() for put in known.messages if put.number < failure.number)
     put = max(puts, key=lambda put: put.number, default=None)
     if isinstance(put, j.Applied):
-        yield Finding(events=[*_before(trial, put), put], variables=("applied", "base", "commit"))
+        yield Finding(events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
     elif put:
         received = _snapshot_received(trial, put, put.index)
         yield Finding(events=[received, put] if received else [put])
@@ -198,16 +197,13 @@ def _rejected(trial: TrialIndex) -> bool:
     return trial.evidence.failure == "wrong result" and trial.serves_the_test
 
 
-def _messages_of(trial: TrialIndex, server: int) -> list[j.Applied | j.AppliedSnapshot]:
-    puts: list[j.Applied | j.AppliedSnapshot] = [*trial.events_of(server, j.Applied)]
-    return sorted([*puts, *trial.servers[server].applied_snapshots], key=lambda put: put.number)
-
-
-def _before(trial: TrialIndex, put: j.Applied) -> list[j.Event]:
-    """The message that an entry had to follow, or else the last save from which its server has restarted."""
-    earlier = [e for e in _messages_of(trial, put.server) if e.incarnation == put.incarnation and e.number < put.number]
-    saves = [saved for saved in trial.servers[put.server].saves if saved.incarnation < put.incarnation]
-    return [*(earlier or saves)[-1:]]
+def _with_predecessor(trial: TrialIndex, put: j.Applied) -> list[j.Event]:
+    """An entry after the message that it had to follow, or else after the save from which its server has restarted."""
+    known = trial.servers[put.server]
+    earlier = [e for e in known.messages if e.incarnation == put.incarnation and e.number < put.number]
+    saves = [saved for saved in known.saves if saved.incarnation < put.incarnation]
+    before: Sequence[j.Event] = earlier or saves
+    return [before[-1], put] if before else [put]
 
 
 def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
@@ -280,7 +276,7 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[Finding]:
         if made is None:
             continue  # a Raft may ignore a snapshot with an index that it has not applied
         # A Raft can begin to put one more entry on applyCh while Snapshot hangs.
-        returned = any(index > made.index + 1 for _, index in known.applied[made.incarnation])
+        returned = any(put.index > made.index + 1 for put in known.applied_in(made.incarnation))
         never = not any(saved.snapshot in sizes for saved in known.saves)
         for before, saved in itertools.pairwise(known.saves):
             late = never and returned and saved.time > made.time + REACTION_TIME

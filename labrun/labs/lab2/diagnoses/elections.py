@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from labrpc.harness.wording import named_servers, time_of
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, where
-from labrun.labs.lab2.diagnoses.leaders import first_act, intervals
+from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.findings.finding import PITFALL, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
@@ -53,11 +53,11 @@ def no_votes_granted(trial: TrialIndex) -> Iterator[Finding]:
         return
     voted = {(c.sent.server, c.term) for c in trial.calls_of("vote")}  # for themselves
     voted |= {(c.sent.to, c.term) for c in trial.calls_of("vote") if c.reply.votegranted}
-    free = [c for c in refused if c.reply_term <= (c.term or 0) and (c.sent.to, c.term) not in voted]
+    free = [c for c in refused if c.reply_term <= c.term and (c.sent.to, c.term) not in voted]
     newest = _newest_entries(trial)
     if 2 * sum(not _may_be_behind(call, newest) for call in free) < len(refused):
         return
-    empty = "" if trial.started or trial.leaders() else ", although all logs were still empty"
+    empty = "" if trial.started or trial.leaders else ", although all logs were still empty"
     said = (
         f"none of {len(refused)} replies to RequestVote granted a vote, from {answered_at(refused[0]):.3f} s to the "
         f"end at {trial.end:.1f} s{empty}"
@@ -74,8 +74,8 @@ def _had_voted_before(trial: TrialIndex, refused: Sequence[RaftCall], newest: di
     first: dict[int, int] = {}  # by server: the first term in which it voted
     for call in trial.calls_of("vote"):
         for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
-            first[voter] = min(call.term or 0, first.get(voter, call.term or 0))
-    had_voted = all(call.sent.to in first and first[call.sent.to] < (call.term or 0) for call in refused)
+            first[voter] = min(call.term, first.get(voter, call.term))
+    had_voted = all(call.sent.to in first and first[call.sent.to] < call.term for call in refused)
     return had_voted and all((c.args.lastlogindex or 0) >= newest.get(c.sent.to, (0, 0))[1] for c in refused)
 
 
@@ -88,7 +88,7 @@ def newer_log_refused(trial: TrialIndex) -> Iterator[Finding]:
     refused = [
         (call, last[0])
         for call in _last_refusals(trial)
-        if call.sent.time > since and call.reply_term <= (call.term or 0) and (call.sent.to, call.term) not in voted
+        if call.sent.time > since and call.reply_term <= call.term and (call.sent.to, call.term) not in voted
         if (last := newest.get(call.sent.to))
         if (call.args.lastlogterm or 0) > last[0] and (call.args.lastlogindex or 0) < last[1]
     ]
@@ -116,7 +116,7 @@ def _newest_entries(trial: TrialIndex) -> dict[int, tuple[int, int]]:
     for took in trial.accepted:
         found[took.server].append((took.term or 0, took.index or 0))
     for call in (c for c in trial.calls.values() if c.entries or c.kind == "install"):
-        term = next((term for index, term, _ in trial.entries(call) if index == call.last), None) or call.term or 0
+        term = next((term for index, term, _ in trial.entries(call) if index == call.last), None) or call.term
         for server in (call.sent.server, call.sent.to) if call.began else (call.sent.server,):
             found[server].append((term, call.args.lastincludedindex or call.last))
     if found and not trial.has_field("append", "entries"):  # then any log may contain any entry
@@ -145,7 +145,7 @@ def voters_never_stand(trial: TrialIndex) -> Iterator[Finding]:
     if not silent or trial.end - since < 2 * ELECTION_TIMEOUT:
         return
     question = "does RequestVote reset the election timer only when it grants the vote?"
-    if silent <= {server for server, _, _ in trial.leaders()}:
+    if silent <= {server for server, _, _ in trial.leaders}:
         question = f"does a leader that steps down restart its election timer, and {question}"
     yield Finding(
         f"{named_servers(silent)} refused candidates with older logs, heard no leader, and never asked for votes from "
@@ -160,12 +160,12 @@ def claims_to_lead(trial: TrialIndex) -> Iterator[Finding]:
     """GetState said that a server leads before it had ever sent a request."""
     if trial.n == 1 or not trial.calls:
         return
-    for (server, incarnation, term), (time, _) in trial.leaders().items():
-        if not any(call.sent.server == server and call.sent.time <= time for call in trial.calls.values()):
+    for (server, _, term), act in trial.leaders.items():
+        if not any(call.sent.server == server and call.sent.time <= act.time for call in trial.calls.values()):
             yield Finding(
-                f"GetState{where(trial.source.head('GetState'))} of server {server} said at {time:.3f} s that it "
+                f"GetState{where(trial.source.head('GetState'))} of server {server} said at {time_of(act)} that it "
                 f"leads term {term}, though the server had never asked for votes",
-                events=[first_act(trial, server, incarnation, term)],
+                events=[act],
                 variables=("role",),
             )
 
@@ -173,17 +173,16 @@ def claims_to_lead(trial: TrialIndex) -> Iterator[Finding]:
 @detects("winner does not lead", SYMPTOM)
 def winner_does_not_lead(trial: TrialIndex) -> Iterator[Finding]:
     """A majority of votes reached a candidate, and it later said in the same term that it does not lead."""
-    leaders = trial.leaders()
     for (server, incarnation, term), requests in trial.elections.items():
         voters = {server} | {call.sent.to for call in requests if call.yes}
-        if len(voters) <= trial.n // 2 or (server, incarnation, term) in leaders:
+        if len(voters) <= trial.n // 2 or (server, incarnation, term) in trial.leaders:
             continue
         last = max(call.delivered.time for call in requests if call.delivered and call.yes)
-        later = [s for s in trial.servers[server].states if s[0] > last + REACTION_TIME and s[1] == incarnation]
-        if later and later[0][2] == term:
+        later = trial.servers[server].state_after(last + REACTION_TIME, incarnation)
+        if later and later.term == term:
             yield Finding(
                 f"server {server} had {len(voters)} of {trial.n} votes in term {term} by {last:.3f} s, its own "
-                f"included, and said at {later[0][0]:.3f} s that it does not lead",
+                f"included, and said at {time_of(later)} that it does not lead",
                 "does it count its own vote, is it still a candidate, and does it step down only for a newer term?",
                 places=[*pointers.after_call(trial, "vote"), *trial.places.users("votes"), pointers.election(trial)],
             )
@@ -196,7 +195,7 @@ def split_votes(trial: TrialIndex) -> Iterator[Finding]:
     for call in trial.calls_of("vote"):
         if call.args.term is not None and call.began:
             candidates[call.term].add(call.sent.server)
-    led = {term for _, _, term in trial.leaders()}
+    led = {term for _, _, term in trial.leaders}
     split = [term for term, servers in candidates.items() if len(servers) > 1 and term not in led]
     if len(split) >= 4 and len(split) * 3 >= len(candidates) * 2:
         yield Finding(
@@ -319,5 +318,5 @@ def milliseconds_for_seconds(trial: TrialIndex) -> Iterator[Finding]:
 def _was_too_slow(trial: TrialIndex) -> bool:
     if not any(trial.calls_of("vote")):
         return not trial.has_other_methods
-    first_led = min((time for time, _ in trial.leaders().values()), default=trial.end)
+    first_led = min((act.time for act in trial.leaders.values()), default=trial.end)
     return first_led + ELECTION_TIMEOUT < trial.end and not any(intervals(trial.heartbeats()))

@@ -52,9 +52,9 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
         while events and events[-1][0] <= took.time:
             _, call = events.pop()
             if call.kind == "vote":
-                stood[call.sent.server] = call.term or 0
+                stood[call.sent.server] = call.term
             else:
-                followed[call.sent.to] = max(call.term or 0, followed.get(call.sent.to, 0))
+                followed[call.sent.to] = max(call.term, followed.get(call.sent.to, 0))
         server = took.server
         if took.leads and (server not in stood or stood[server] < followed.get(server, 0) == took.term):
             yield Finding(

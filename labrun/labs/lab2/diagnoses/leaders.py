@@ -25,9 +25,10 @@ def no_heartbeats(trial: TrialIndex) -> Iterator[Finding]:
         return
     sent = {(c.sent.server, c.term) for kind in ("append", "install") for c in trial.calls_of(kind)}
     for server, known in trial.servers.items():
-        led: dict[int, float] = {}
-        for time, _, term, leads in known.states:
-            if leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
+        led: dict[int | None, float] = {}
+        for state in known.states:
+            term, time = state.term, state.time
+            if state.leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
                 said = f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}"
                 yield pointers.unsent(trial, "append", f"{said}, and sent no AppendEntries in that term")
 
@@ -60,12 +61,11 @@ def heartbeats_to_itself(trial: TrialIndex) -> Iterator[Finding]:
     for call in trial.calls_of("append"):
         server = call.sent.server
         if call.sent.to == server and call.began:
-            states = trial.servers[server].states
-            later = [s for s in states if s[0] > call.began.time and s[1] == call.sent.incarnation]
-            if later and later[0][2] == call.term and not later[0][3]:
+            later = trial.servers[server].state_after(call.began.time, call.sent.incarnation)
+            if later and later.term == call.term and not later.leads:
                 yield Finding(
                     f"server {server} sent AppendEntries of term {call.term} to itself, at {time_of(call.sent)}, and "
-                    f"said at {later[0][0]:.3f} s that it does not lead that term",
+                    f"said at {time_of(later)} that it does not lead that term",
                     places=[trial.call_site("append")],
                 )
 
@@ -81,17 +81,13 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[Finding]:
             continue  # a server that hears from a leader may ignore candidates (section 6)
         term, patience = (call.reply_term, 1.0) if in_reply else (call.term, REACTION_TIME)
         receiver: j.OfServer = call.delivered if in_reply else call.began
-        states = trial.servers[receiver.server].states
-        following = bisect.bisect(states, (call.delivered.time + patience,))
-        if following == len(states):
-            continue
-        time, incarnation, said, _ = states[following]
-        if incarnation == receiver.incarnation and said < term:
+        later = trial.servers[receiver.server].state_after(call.delivered.time + patience, receiver.incarnation)
+        if later and (later.term or 0) < term:
             message = "a reply" if in_reply else call.sent.request.method
             places = pointers.after_call(trial, call.kind) if in_reply else [trial.handler(call.kind)]
             yield Finding(
                 f"server {receiver.server} received {message} with term {term} at {time_of(receiver)}, and said at "
-                f"{time:.3f} s that its term is {said}",
+                f"{time_of(later)} that its term is {later.term}",
                 f"does it adopt the newer term of every {'reply' if in_reply else 'request'}?",
                 places=[*places, *pointers.term_adopters(trial)],
             )
@@ -102,7 +98,7 @@ def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
     """A server acted as leader of a term in which it was no candidate, after it had led an older one."""
     if trial.has_other_methods:
         return
-    for (server, incarnation, term), (time, _) in trial.leaders().items():
+    for (server, incarnation, term), act in trial.leaders.items():
         candidacies = [t for s, i, t in trial.elections if (s, i) == (server, incarnation) and t <= term]
         if not candidacies or term in candidacies:
             continue
@@ -110,26 +106,19 @@ def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
             if call.kind not in HANDLERS:
                 continue
             if call.sent.server == server and call.reply_term == term and call.delivered:
-                learned, places = f"a reply at {time_of(call.delivered)}", [*pointers.after_call(trial, call.kind)]
+                learned, places = f"a reply at {time_of(call.delivered)}", pointers.after_call(trial, call.kind)
             elif call.sent.to == server != call.sent.server and call.term == term and call.began:
                 learned, places = f"a request at {time_of(call.began)}", list(filter(None, [trial.handler(call.kind)]))
             else:
                 continue
             yield Finding(
-                f"server {server} led term {max(candidacies)}, and at {time:.3f} s it acted as leader of term {term}, "
-                f"which it had only learned from {learned} (Figure 2, All Servers, rule 2)",
+                f"server {server} led term {max(candidacies)}, and at {time_of(act)} it acted as leader of term "
+                f"{term}, which it had only learned from {learned} (Figure 2, All Servers, rule 2)",
                 "does it become a follower when it adopts a newer term, and check its role before each request?",
-                events=[call.began or call.sent, first_act(trial, server, incarnation, term)],
+                events=[call.began or call.sent, act],
                 variables=("role", "term"),
                 places=[*places, *pointers.term_adopters(trial), *pointers.way_to_call(trial, "append")],
             )
-
-
-def first_act(trial: TrialIndex, server: int, incarnation: int, term: int) -> j.OfServer:
-    """The first request or answer of GetState with which one of `trial.leaders()` has acted as a leader."""
-    acts: list[j.OfServer] = [e for e in trial.events_of(server, j.Said) if e.leads and e.term == term]
-    acts += [call.sent for call in trial.calls_of("append") if (call.sent.server, call.term) == (server, term)]
-    return min((act for act in acts if act.incarnation == incarnation), key=lambda act: act.number)
 
 
 @detects("accepts an older term", WRONG_STEP)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice
 
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -30,7 +31,7 @@ def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
     for server, known in sorted(trial.servers.items()):
         if never and len(known.starts) > 1:
             yield Finding(
-                f"server {server} was restarted at {known.starts[1]:.3f} s, and no server has ever saved anything",
+                f"server {server} was restarted at {time_of(known.starts[1])}, and no server has ever saved anything",
                 places=pointers.saves(trial),
             )
 
@@ -38,7 +39,7 @@ def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
 @detects("forgets in a crash", WRONG_STEP)
 def forgot_in_a_crash(trial: TrialIndex) -> Iterator[Finding]:
     """After a restart, a server was in a lower term, or asked for votes without an entry that it had applied."""
-    starts = (start for server in trial.servers for start in trial.events_of(server, j.Start) if start.incarnation > 1)
+    starts = (start for known in trial.servers.values() for start in known.starts if start.incarnation > 1)
     for start in sorted(starts, key=lambda start: start.number):
         server, incarnation = start.server, start.incarnation
         if lost := _lost_term(trial, server, incarnation, start.time) or _lost_entry(trial, server, incarnation):
@@ -91,7 +92,7 @@ def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, 
     known = trial.servers[server]
     if first is None or first.args.lastlogindex != 0 or known.applied_snapshots:
         return None  # LastLogIndex has another meaning, or a snapshot may have replaced the log
-    before = ((index, time) for i, applied in known.applied.items() if i < incarnation for time, index in applied)
+    before = ((put.index, put.time) for put in known.applied if put.incarnation < incarnation)
     last, since = max(before, default=(0, 0.0))
     requests = (c for c in trial.calls_of("vote") if (c.sent.server, c.sent.incarnation) == (server, incarnation))
     call = next(requests, None)

@@ -13,6 +13,7 @@ from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.variables import Name
+from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request
@@ -57,10 +58,10 @@ class _LastPhase:
             return
         votes = [call for call in self._calls if call.kind == "vote"]
         appends = [call for call in self._calls if call.kind in ("append", "install")]
-        newest = max(appends, key=lambda call: (call.term or 0, call.sent.time), default=None)
+        newest = max(appends, key=lambda call: (call.term, call.sent.time), default=None)
         if newest is None:
             yield from self._no_leader(votes)
-        elif len({call.term for call in votes}) > 1 or any((call.term or 0) > (newest.term or 0) for call in votes):
+        elif len({call.term for call in votes}) > 1 or any(call.term > newest.term for call in votes):
             yield from self._new_election(votes)
         else:
             yield from self._replication(self._connected[newest.sent.server], newest)
@@ -69,9 +70,11 @@ class _LastPhase:
 
     def _no_leader(self, votes: list[RaftCall]) -> Iterator[Fact]:
         trial, majority = self._trial, self._trial.n // 2
-        said = [(time, s) for s in self._connected for time, _, _, leads in trial.servers[s].states[-1:] if leads]
-        said += [(took.time, took.server) for took in trial.accepted[-1:] if took.server in self._connected]
-        leaders = [server for time, server in sorted(said) if time >= self._since]
+        claims: list[j.OfServer] = [s.states[-1] for s in trial.servers.values() if s.states and s.states[-1].leads]
+        if trial.accepted:
+            claims.append(trial.accepted[-1])
+        claims.sort(key=lambda claim: (claim.time, claim.server))
+        leaders = [claim.server for claim in claims if claim.server in self._connected and claim.time >= self._since]
         elections = (requests for requests in trial.elections.values() if requests[0] in votes)
         settled = self._state.end - SETTLING_TIME
         if leaders and len(self._connected) <= majority:
@@ -150,7 +153,7 @@ class _LastPhase:
             return
         for owner in (leader, *followers):
             known = trial.servers[owner.server]
-            indices = [index for _, index in known.applied[owner.incarnation]] + [e.index for e in known.snapshots]
+            indices = [put.index for put in known.applied_in(owner.incarnation)] + [e.index for e in known.snapshots]
             if max(indices, default=0) < wanted:
                 yield from self._not_applied(owner, wanted)
                 return

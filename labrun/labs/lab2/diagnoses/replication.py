@@ -70,7 +70,7 @@ def no_op_sent(trial: TrialIndex) -> Iterator[Finding]:
 def everything_refused(trial: TrialIndex) -> Iterator[Finding]:
     """No follower ever accepted AppendEntries, not even with PrevLogIndex 0."""
     replies = [call for call in trial.calls_of("append") if call.delivered and call.sent.to != call.sent.server]
-    if any(call.yes is not False for call in replies) or any(known.put for known in trial.servers.values()):
+    if any(call.yes is not False for call in replies) or any(known.has_put for known in trial.servers.values()):
         return
     first = [call for call in replies if call.previous == 0 and call.log_differs]
     if len(first) >= 5:

@@ -30,7 +30,7 @@ def _ask_about_restart(trial: TrialIndex, finding: Finding) -> str:
         return ""
     call = trial.calls.get(last.call) if isinstance(last, j.Delivered) else None
     server = call.sent.to if call else last.server
-    restarts = [time for time in trial.servers[server].starts[1:] if first.time < time <= last.time]
+    restarts = [start.time for start in trial.servers[server].starts[1:] if first.time < start.time <= last.time]
     if not restarts:
         return ""
     return (

@@ -115,14 +115,14 @@ def _silences(trial: TrialIndex) -> list[tuple[RaftCall, int, float]]:
     pause = max(REACTION_TIME, 2 * usual)
     terms: dict[int, float] = {}  # when the first request of each reached a server, s
     for call, began in trial.received(*HANDLERS):
-        terms.setdefault(call.term or 0, began.time)
+        terms.setdefault(call.term, began.time)
     following: dict[int, float] = {}  # by server: when it sent the next AppendEntries, s
     for call in reversed(list(trial.calls_of("append"))):
         server, since = call.sent.server, call.sent.time
         until = min(following.get(server, trial.end), call.returned or trial.end)
         following[server] = since
         if until - since > pause:
-            until = min([until, *(time for term, time in terms.items() if term > (call.term or 0))])
+            until = min([until, *(time for term, time in terms.items() if term > call.term)])
             for other in trial.servers.keys() - {server, call.sent.to}:
                 connected = all(trial.servers[s].was_connected(since, until) for s in (server, other))
                 if connected and until - since > pause:

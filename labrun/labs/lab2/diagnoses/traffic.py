@@ -60,7 +60,7 @@ def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:
     events = [call.sent for call in calls]
     groups: dict[tuple[str, str], list[RaftCall]] = defaultdict(list)  # by method and purpose
     for call, purpose in _purposes(trial, calls):
-        groups[call.sent.request.method.rpartition(".")[2], purpose].append(call)
+        groups[call.sent.method_name, purpose].append(call)
     if not groups:
         return Finding(events=events)
     (method, purpose), surplus = max(groups.items(), key=lambda group: len(group[1]))
@@ -79,7 +79,7 @@ def _counted(trial: TrialIndex) -> list[RaftCall]:
         since = trial.end - IDLE_TIME
     else:  # since the check for a leader before the last attempt. Each attempt has another term
         first = next(took for took in trial.accepted if took.term == trial.accepted[-1].term)
-        since = max((time for time, *_ in trial.servers[first.server].states if time <= first.time), default=0.0)
+        since = max((said.time for said in trial.servers[first.server].states if said.time <= first.time), default=0.0)
     return [call for call in trial.calls.values() if call.began and call.began.time >= since]
 
 

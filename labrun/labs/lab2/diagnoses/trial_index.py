@@ -45,7 +45,7 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
     def method(self, kind: str) -> str:
         """The solution's name for an RPC: the one that it has sent, or one in its source that the rules accept."""
         if call := next(self.calls_of(kind), None):
-            return call.sent.request.method.rpartition(".")[2]
+            return call.sent.method_name
         texts = {node: node.value for node in self.source.nodes(ast.Constant) if isinstance(node.value, str)}
         named = (node for node, text in texts.items() if METHOD.fullmatch(text) and kind_of(text) == kind)
         written = self.source.likeliest(named)

@@ -73,7 +73,7 @@ def measure(events: Sequence[j.Event]) -> Habits:
     methods: dict[str, list[str]] = defaultdict(list)
     for e in events:
         if type(e) is j.Sent:
-            names, name = methods[vocabulary.method_of(e.request).likely_kind], e.request.method.rpartition(".")[2]
+            names, name = methods[vocabulary.method_of(e.request).likely_kind], e.method_name
             if name not in names and name.isidentifier():
                 names.append(name)
     habits = Habits(methods=dict(methods), recognised=vocabulary.recognised)

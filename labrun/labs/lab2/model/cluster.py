@@ -6,6 +6,7 @@ trial for diagnoses and views, and `likely` adds guesses for hunts.
 
 from __future__ import annotations
 
+import bisect
 import math
 from collections import defaultdict
 from collections.abc import Sequence
@@ -121,16 +122,29 @@ class RaftCall(Call, kw_only=True):
 class RaftServer(Server):
     """A server, with the answers and messages that its Raft gave to the service. Only a History fills them in."""
 
-    states: list[tuple[float, int, int, bool]] = field(default_factory=list)  # GetState: s, incarnation, term, leads
-    applied: dict[int, list[tuple[float, int]]] = field(default_factory=lambda: defaultdict(list))  # by incarnation
-    put: bool = False  # whether it put anything on applyCh
-    ignored: list[j.Ignored] = field(default_factory=list)
+    states: list[j.Said] = field(default_factory=list)  # the answers of GetState that have the right types
+    messages: list[j.Applied | j.AppliedSnapshot] = field(default_factory=list)  # on applyCh
+    ignored: list[j.Ignored] = field(default_factory=list)  # other messages on applyCh
+    applied: list[j.Applied] = field(default_factory=list)  # the commands in `messages` whose index is an int
+    applied_snapshots: list[j.AppliedSnapshot] = field(default_factory=list)  # the snapshots in `messages`
     made_snapshots: list[j.MadeSnapshot] = field(default_factory=list)  # by its service
-    applied_snapshots: list[j.AppliedSnapshot] = field(default_factory=list)  # that it put on applyCh
+
+    @property
+    def has_put(self) -> bool:
+        """Whether it put anything on applyCh."""
+        return bool(self.messages or self.ignored)
 
     @property
     def snapshots(self) -> list[j.MadeSnapshot | j.AppliedSnapshot]:
         return [*self.made_snapshots, *self.applied_snapshots]
+
+    def applied_in(self, incarnation: int) -> list[j.Applied]:
+        return [put for put in self.applied if put.incarnation == incarnation]
+
+    def state_after(self, time: float, incarnation: int) -> j.Said | None:
+        """The first answer of an instance's GetState after a time (s)."""
+        later = self.states[bisect.bisect(self.states, time, key=lambda said: said.time) :]
+        return next((said for said in later if said.incarnation == incarnation), None)
 
 
 class Cluster(TrialModel[RaftCall, RaftServer]):

@@ -92,7 +92,7 @@ class History(Cluster):
         if e.term is None or e.leads is None:
             self.wrong_state = self.wrong_state or e
         else:
-            self.servers[e.server].states.append((e.time, e.incarnation, e.term, e.leads))
+            self.servers[e.server].states.append(e)
 
     def see_took(self, e: j.Took) -> None:
         super().see_took(e)
@@ -103,18 +103,17 @@ class History(Cluster):
             self.accepted.append(e)
 
     def see_applied(self, e: j.Applied) -> None:
-        self.servers[e.server].put = True
+        self.servers[e.server].messages.append(e)
         if type(e.index) is int:
-            self.servers[e.server].applied[e.incarnation].append((e.time, e.index))
+            self.servers[e.server].applied.append(e)
             self.put[e.index].setdefault(e.server, e)
 
     def see_ignored(self, e: j.Ignored) -> None:
-        self.servers[e.server].put = True
         self.servers[e.server].ignored.append(e)
 
     def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
         super().see_applied_snapshot(e)
-        self.servers[e.server].put = True
+        self.servers[e.server].messages.append(e)
         self.servers[e.server].applied_snapshots.append(e)
 
     def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
@@ -182,17 +181,17 @@ class History(Cluster):
         first = min((c.previous for c in self.calls_of("append") if c.previous is not None), default=-1)
         return first == 0 and not self.counts_from_snapshots
 
-    def leaders(self) -> dict[tuple[int, int, int], tuple[float, bool]]:
-        """By server, incarnation and term: when it first acted as leader, and whether it sent AppendEntries."""
-        found: dict[tuple[int, int, int], tuple[float, bool]] = {}
-        for server, known in self.servers.items():
-            for time, incarnation, term, leads in known.states:
-                if leads:
-                    found.setdefault((server, incarnation, term), (time, False))
-        for call in self.calls_of("append"):
-            if call.args.term is not None:
-                who = call.sent.server, call.sent.incarnation, call.term
-                found[who] = min(call.sent.time, found.get(who, (call.sent.time, True))[0]), True
+    @functools.cached_property
+    def leaders(self) -> dict[tuple[int, int, int], j.OfServer]:
+        """By server, incarnation and term: its first act as leader, which is an answer of GetState or AppendEntries."""
+        acts: list[tuple[j.OfServer, int]] = []
+        acts += [(said, said.term or 0) for known in self.servers.values() for said in known.states if said.leads]
+        acts += [(call.sent, call.term) for call in self.calls_of("append") if call.args.term is not None]
+        found: dict[tuple[int, int, int], j.OfServer] = {}
+        for act, term in acts:
+            leader = act.server, act.incarnation, term
+            if leader not in found or act.number < found[leader].number:
+                found[leader] = act
         return found
 
     @functools.cached_property
@@ -200,7 +199,7 @@ class History(Cluster):
         """By server: the terms that it has sent or returned from GetState, as (s, term, incarnation), in order."""
         found = defaultdict(list)
         for server, known in self.servers.items():
-            found[server] = [(time, term, incarnation) for time, incarnation, term, _ in known.states]
+            found[server] = [(said.time, said.term or 0, said.incarnation) for said in known.states]
         for c in self.calls.values():
             if c.kind in ("vote", "append") and c.term:
                 found[c.sent.server].append((c.sent.time, c.term, c.sent.incarnation))

@@ -55,7 +55,8 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[Finding]:
     if leader is None or not hanging(service) or not trial.counts_from_one():
         return
     known = trial.servers[leader.server]
-    time, index = next(reversed(known.applied.get(len(known.starts), [])), (0.0, 0))
+    applied = known.applied_in(len(known.starts))
+    time, index = (applied[-1].time, applied[-1].index) if applied else (0.0, 0)
     announced = (c.sent.time for c in trial.calls_of("append") if c.sent.server == leader.server and c.commit > index)
     if not index or max(time, next(announced, trial.end)) > trial.end - LONG:
         return
@@ -107,7 +108,7 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
 def _end_of_term(trial: TrialIndex, entry: Entry) -> float | None:
     """The time (s) when a newer term than the entry's first reached the server that started it."""
     server, term = entry.took.server, entry.took.term or 0
-    times = [b.time for c, b in trial.received("vote", "append") if c.sent.to == server and (c.term or 0) > term]
+    times = [b.time for c, b in trial.received("vote", "append") if c.sent.to == server and c.term > term]
     replies = (c for c in trial.calls.values() if c.sent.server == server and c.reply_term > term)
     return min([*times, *(call.returned for call in replies if call.returned)], default=None)
 
@@ -256,7 +257,7 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
     known, limit = service.trial.servers[server], service.harness.maxraftstate
     full = next((saved for saved in reversed(known.saves) if saved.state <= limit), known.saves[0])
     made = [snapshot for snapshot in known.made_snapshots if snapshot.number > full.number]
-    applied = [index for of_incarnation in known.applied.values() for time, index in of_incarnation if time > full.time]
+    applied = [put.index for put in known.applied if put.time > full.time]
     said = (
         f"the state of server {server} grew from {full.state} bytes at {time_of(full)} to {known.saves[-1].state} bytes"
     )

@@ -155,10 +155,10 @@ def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> I
         if snapshot.index in indices and snapshot.index in received:
             when = f"up to index {snapshot.index}, {time_of(snapshot)}"
             yield f"server {server} received a snapshot from the leader ({when})"
-    for time in known.starts[1:]:
-        index = max((snapshot.index for snapshot in known.snapshots if snapshot.time < time), default=0)
+    for start in known.starts[1:]:
+        index = max((snapshot.index for snapshot in known.snapshots if snapshot.time < start.time), default=0)
         if index in indices:
-            yield f"server {server} restarted with a snapshot (up to index {index}, {time:.3f} s)"
+            yield f"server {server} restarted with a snapshot (up to index {index}, {time_of(start)})"
 
 
 def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
@@ -312,8 +312,8 @@ def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradict
 def _last_applied(service: ServiceIndex, server: int, time: float) -> int:
     """The last index that the instance of a server which ran at this time (s) had put on applyCh; 0 if none."""
     known = service.trial.servers[server]
-    incarnation = sum(start <= time for start in known.starts)
-    indices = [index for when, index in known.applied.get(incarnation, ()) if when <= time]
+    incarnation = sum(start.time <= time for start in known.starts)
+    indices = [put.index for put in known.applied_in(incarnation) if put.time <= time]
     indices += [e.index for e in known.applied_snapshots if e.incarnation == incarnation and e.time <= time]
     return max(indices, default=0)
 
