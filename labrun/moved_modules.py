@@ -59,7 +59,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labwatch.causes.common": "labrun.labs.lab2.diagnoses.common",
     "labwatch.causes.lab2": "labrun.labs.lab2.diagnoses",
     "labwatch.causes.lab3": "labrun.labs.lab3.diagnoses",
-    "labwatch.causes.pointers": "labrun.labs.lab2.diagnoses.pointers",
+    "labwatch.causes.pointers": "labrun.labs.lab2.places",
     "labwatch.causes.applying": "labrun.labs.lab2.diagnoses.applying",
     "labwatch.causes.elections": "labrun.labs.lab2.diagnoses.elections",
     "labwatch.causes.interface": "labrun.labs.lab2.diagnoses.interface",

@@ -16,7 +16,7 @@ from labrpc.harness.source_files import name_of
 from labwatch.messages import plainly
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.index import Source
-from labwatch.source.lines import Line
+from labwatch.source.lines import Line, describe
 from labwatch.source.liveness import computes_a_name, may_run_unmentioned, mentioned
 
 MAX_WAY = 4  # functions
@@ -45,10 +45,6 @@ class CallGraph:
         """The lines that read an attribute of any object, or call a method."""
         return self._enclosed(self.source.reads(attribute))
 
-    def builder(self, cls: str) -> Line | None:
-        """A line in a function that creates an object of a class."""
-        return self.source.first(line for line in self._enclosed(self.source.calls_of(cls)) if line.function)
-
     def starters(self, line: Line) -> list[Line]:
         """The executed lines that pass the function of this line on, as to a Thread."""
         name, calls = self.enclosed(line).function, self.source.executed(ast.Call)
@@ -72,6 +68,18 @@ class CallGraph:
     def way_from(self, start: Line, line: Line) -> list[Line]:
         """The shortest way from the function of `start` to a line, as in `way_to`; [] if there is none."""
         return self._ways_to(line).get(self.enclosed(start).function, [])
+
+    def why_unreached(self, lines: list[Line]) -> str:
+        """A reason in the source why no thread gets to any of these lines, or ""."""
+        if reason := self.why_uncalled(lines):
+            return reason
+        threads = list(map(self.unstarted_before, lines))
+        return f"no line starts the Thread that {describe(threads[:1])} creates" if all(threads) else ""
+
+    def why_uncalled(self, lines: list[Line]) -> str:
+        """The same, if the reason is an unused function."""
+        unused = list(map(self.unused_before, lines))
+        return f"no line calls or starts {describe(unused)}" if all(unused) else ""
 
     def unused_before(self, line: Line) -> Line | None:
         """The `def` of a function that leads to a line and is never used, if certainly nothing else leads there."""

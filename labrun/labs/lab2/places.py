@@ -1,8 +1,9 @@
 """The functions and lines of a Raft that have a certain job, or a certain mistake.
 
-    places = Places(source, variables)
-    places.setters("commit")      # the functions that assign commitIndex, whatever the Raft calls it
-    places.incrementer("term")    # the function that begins an election
+    places = Places(source, variables, history)
+    places.handler("vote")        # RequestVote, whatever the Raft calls it
+    places.setters("commit")      # the functions that assign commitIndex
+    places.election()             # the function that begins an election
 
 Diagnoses point to these functions. If a variable was not found, there is no result, and the diagnosis names no place.
 """
@@ -10,51 +11,117 @@ Diagnoses point to these functions. If a variable was not found, there is no res
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Container, Iterator
 
 from labrpc.harness.source_files import name_of
+from labrun.labs.lab2.model.history import HANDLERS, History
+from labrun.labs.lab2.model.message_fields import kind_of
 from labrun.labs.lab2.variables import Name, Variables, is_field
 from labwatch.source import Line, Source
 from labwatch.source.call_graph import CallGraph
 from labwatch.source.code_patterns import executed_calls
 from labwatch.source.lines import distinct
 
+METHOD = re.compile(r"\w+\.\w+")  # as Call expects it
 RESTORING = {"ReadRaftState", "ReadState", "NewDecoder", "Decode", "loads"}
 
 
 class Places(CallGraph):
-    def __init__(self, source: Source, variables: Variables) -> None:
+    """A `kind` of RPC is a key of HANDLERS."""
+
+    def __init__(self, source: Source, variables: Variables, history: History) -> None:
         super().__init__(source, "Make")
         self._variables = variables
+        self._history = history
+
+    # --- RPCs ---
+
+    def method(self, kind: str) -> str:
+        """The solution's name for an RPC: the one that it has sent, or one in its source that the rules accept."""
+        if call := next(self._history.calls_of(kind), None):
+            return call.sent.method_name
+        texts = {node: node.value for node in self.source.nodes(ast.Constant) if isinstance(node.value, str)}
+        named = (node for node, text in texts.items() if METHOD.fullmatch(text) and kind_of(text) == kind)
+        written = self.source.likeliest(named)
+        return texts[written[0]].rpartition(".")[2] if written else HANDLERS[kind]
+
+    def handler(self, kind: str) -> Line | None:
+        return self.source.head(self.method(kind))
 
     def calls(self, method: str) -> list[Line]:
         """The lines that call a method of another server. Those that have run come first."""
         return sorted(self.source.calls(method), key=lambda line: not self.source.has_run(line))
 
-    def reply_readers(self, line: Line) -> list[Line]:
-        """The other functions that get the term in the reply of an RPC, whose name is on this line.
+    def call_sites(self, kind: str) -> list[Line]:
+        return self.calls(self.method(kind))
 
-        If the function of the line has no Call, it passes the name on. Then the solution's only Call gets the reply.
+    def call_site(self, kind: str) -> Line | None:
+        return next(iter(self.call_sites(kind)), None)
+
+    def way_to_call(self, kind: str) -> list[Line]:
+        """The Call of an RPC, and the functions that lead there."""
+        line = self.call_site(kind)
+        return [line, *reversed(self.way_to(line)[:-1])] if line else []
+
+    def after_call(self, kind: str) -> list[Line]:
+        """The Call of an RPC, and the other functions that get the term in its reply.
+
+        If the function that names the RPC has no Call, it passes the name on. Then the only Call gets the reply.
         """
-        calls = self.readers("Call")
+        line, calls = self.call_site(kind), self.readers("Call")
+        if line is None:
+            return []
         if len(calls) == 1 and calls[0].function != self.enclosed(line).function:
-            return [*calls, *self.helpers(calls[0], passing="Term")]
-        return self.helpers(line, passing="Term")
+            return [line, *calls, *self.helpers(calls[0], passing="Term")]
+        return [line, *self.helpers(line, passing="Term")]
 
-    def incrementer(self, name: Name) -> Line | None:
-        """A line like `self.x += 1`."""
-        sums = (node for node in self.source.nodes(ast.AugAssign) if self._is_variable(node.target, name))
-        return self.source.first(map(self.enclosed, self.source.lines_of(sums)))
+    # --- jobs ---
+
+    def election(self) -> Line | None:
+        """A line in the function that begins an election: it increments the term, or else it creates the requests."""
+        sums = (node for node in self.source.nodes(ast.AugAssign) if self._is_variable(node.target, "term"))
+        lines, first = self.source.lines_of(sums), next(self._history.calls_of("vote"), None)
+        if first and not lines:
+            lines = self.source.calls_of(first.sent.request.args_type.__name__)
+        return self.source.first(line for line in map(self.enclosed, lines) if line.function)
+
+    def term_adopters(self) -> list[Line]:
+        """The functions that assign currentTerm, without RPC handlers and the function that begins an election."""
+        left_out = set(map(self.method, HANDLERS))
+        if election := self.election():
+            left_out.add(election.function)
+        return [line for line in self.setters("term") if line.function not in left_out]
+
+    def leader_setters(self, name: Name) -> list[Line]:
+        """The functions with which a leader assigns a variable, as far as this trial needs them."""
+        left_out = set(map(self.method, HANDLERS))
+        if not any(self._history.calls_of("install")):
+            left_out |= {self.enclosed(line).function for line in self.call_sites("install")}
+        return self.setters(name, left_out)
+
+    def committing(self) -> list[Line]:
+        """The functions with which a leader replaces the whole of nextIndex, counts replicas, and commits."""
+        stores = (node for node in self.source.nodes(ast.Attribute) if isinstance(node.ctx, ast.Store))
+        replacing = {self.source.lines[node][:2] for node in stores if self._is_variable(node, "next")}
+        initialisers = [line for line in self.setters("next") if line[:2] in replacing]
+        return [*initialisers, *self.leader_setters("match"), *self.leader_setters("commit")]
+
+    def saves(self) -> list[Line]:
+        """The functions that pass data to the persister, or that have the usual names for this."""
+        lines = [line for method in ("Save", "SaveRaftState", "SaveStateAndSnapshot") for line in self.readers(method)]
+        return [*lines, *(head for _, head in self.source.functions("persist", "save"))]
+
+    def puts(self) -> list[Line]:
+        """The lines that put messages on applyCh."""
+        channels = {line[:2] for line in self.source.reads("applyCh")}
+        return [line for line in self.readers("put") if line[:2] in channels]
+
+    # --- variables ---
 
     def setters(self, name: Name, without: Container[str] = ()) -> list[Line]:
         """The lines that assign a variable, one for each function, `without` some functions."""
         return self._accesses(name, (ast.Store,), without)
-
-    def initialisers(self, name: Name) -> list[Line]:
-        """The lines that replace a whole list or dict, such as nextIndex, one for each function."""
-        stores = (node for node in self.source.nodes(ast.Attribute) if isinstance(node.ctx, ast.Store))
-        lines = {self.source.lines[node][:2] for node in stores if self._is_variable(node, name)}
-        return [line for line in self.setters(name) if line[:2] in lines]
 
     def users(self, name: Name) -> list[Line]:
         """The lines that read or assign a variable, one for each function."""

@@ -8,8 +8,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from labrpc.harness.wording import joined, named_servers, short_repr, time_of
-from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import MANY_REFUSALS, REACTION_TIME, answered_at, are_equal, by_link
+from labrun.labs.lab2.diagnoses.common import (
+    MANY_REFUSALS,
+    REACTION_TIME,
+    answered_at,
+    are_equal,
+    by_link,
+    hidden_errors,
+    unsent,
+)
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
 from labwatch import journal as j
@@ -41,13 +48,13 @@ def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
             f"{time_of(call.delivered)} on, and put nothing on applyCh by {trial.end:.1f} s, though "
             f"{named_servers(others)} did",
             "does AppendEntries update commitIndex, and wake the thread that applies?",
-            places=[trial.handler("append")],
+            places=[trial.places.handler("append")],
         )
     said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {time_of(call.sent)}"
     lines = trial.source.reads("applyCh")
-    if lines and (reason := pointers.never_runs(trial, lines)):
+    if lines and (reason := trial.places.why_unreached(lines)):
         yield Finding(f"{said}; applyCh is used at {lines[0]}, but {reason}")
-    question = f"is the thread that applies running, and woken after each commit?{pointers.hidden_errors(trial)}"
+    question = f"is the thread that applies running, and woken after each commit?{hidden_errors(trial)}"
     yield Finding(said, question, places=[*lines, *trial.writers("commit")])
 
 
@@ -78,7 +85,7 @@ def applied_too_early(trial: TrialIndex) -> Iterator[Finding]:
                     "does InstallSnapshot pass the snapshot to the thread that applies, and is it put first?",
                     events=[install.began or install.sent, put],
                     variables=("applied", "base", "commit"),
-                    places=[trial.handler("install"), *pointers.puts(trial)],
+                    places=[trial.places.handler("install"), *trial.places.puts()],
                 )
             else:
                 yield Finding(
@@ -87,7 +94,7 @@ def applied_too_early(trial: TrialIndex) -> Iterator[Finding]:
                     "does AppendEntries wait for that?",
                     events=[put],
                     variables=("commit", "applied"),
-                    places=[trial.handler("append")],
+                    places=[trial.places.handler("append")],
                 )
 
 
@@ -221,12 +228,12 @@ def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
 
 def _describe_gap(trial: TrialIndex, put: j.Applied, last: int, covered: list[int]) -> Finding:
     """`last` is the index before the entry, and `covered` has those at which a restored snapshot may end."""
-    index, puts = put.index, pointers.puts(trial)
+    index, puts = put.index, trial.places.puts()
     said = f"at {time_of(put)} server {put.server} put index {index} on applyCh"
     one_thread = "does one thread put both snapshots and entries on applyCh, in order?"
     if index > last and (received := _snapshot_received(trial, put, index - 1)):
         said += f" without the snapshot up to index {index - 1}, which it had received at {time_of(received)}"
-        return Finding(said, one_thread, places=[*puts, trial.handler("install")])
+        return Finding(said, one_thread, places=[*puts, trial.places.handler("install")])
     snapshots = [e for e in trial.servers[put.server].applied_snapshots if e.time <= put.time]
     if newer := [e for e in snapshots if e.incarnation == put.incarnation and e.index >= index]:
         said += f", after a snapshot up to index {newer[-1].index} at {time_of(newer[-1])}"
@@ -240,7 +247,7 @@ def _describe_gap(trial: TrialIndex, put: j.Applied, last: int, covered: list[in
             f"{said} first, and had restarted without the snapshot up to index {index - 1}, which it had installed at "
             f"{time_of(snapshots[-1])}",
             "does InstallSnapshot save the snapshot together with the log?",
-            places=[trial.handler("install")],
+            places=[trial.places.handler("install")],
         )
     if covered:
         ends = f" up to index {joined(covered, 'or')}" if len(covered) <= 3 else ""
@@ -288,7 +295,7 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[Finding]:
                     "does Snapshot pass it to Save, and does every later save keep it?",
                     events=[made, saved],
                     variables=("base",),
-                    places=[trial.source.head("Snapshot"), *pointers.saves(trial)],
+                    places=[trial.source.head("Snapshot"), *trial.places.saves()],
                 )
 
 
@@ -333,4 +340,4 @@ def no_snapshots_sent(trial: TrialIndex) -> Iterator[Finding]:
                 f"{time_of(refused[0].sent)} on; server {server} has a snapshot up to index {covered}, and no server "
                 "ever sent InstallSnapshot"
             )
-            yield pointers.unsent(trial, "install", said)
+            yield unsent(trial, "install", said)

@@ -9,8 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from labrpc.harness.wording import named_servers, time_of
-from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, where
+from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, REACTION_TIME, answered_at, unsent, where
 from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -29,7 +28,7 @@ def no_candidates(trial: TrialIndex) -> Iterator[Finding]:
     if trial.has_other_methods:
         return  # RequestVote may have another name
     if trial.end >= ELECTION_TIMEOUT and not any(trial.calls_of("vote")):
-        yield pointers.unsent(trial, "vote", f"no server ever sent RequestVote in {trial.end:.1f} s")
+        yield unsent(trial, "vote", f"no server ever sent RequestVote in {trial.end:.1f} s")
 
 
 @detects("election in term 0", SYMPTOM)
@@ -39,7 +38,7 @@ def election_in_term_0(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {call.sent.server} asked for votes in term 0, at {time_of(call.sent)}: currentTerm starts at "
                 "0, and a candidate increments it first (Figure 2, State and Candidates)",
-                places=[pointers.election(trial)],
+                places=[trial.places.election()],
             )
 
 
@@ -64,9 +63,9 @@ def no_votes_granted(trial: TrialIndex) -> Iterator[Finding]:
     )
     if _had_voted_before(trial, refused, newest):
         question = "these servers had voted in an older term; is votedFor cleared when the term increases?"
-        yield Finding(said, question, places=[trial.handler("vote"), *pointers.term_adopters(trial)])
+        yield Finding(said, question, places=[trial.places.handler("vote"), *trial.places.term_adopters()])
     else:
-        yield Finding(said, "does a server grant a free vote to an equal log?", places=[trial.handler("vote")])
+        yield Finding(said, "does a server grant a free vote to an equal log?", places=[trial.places.handler("vote")])
 
 
 def _had_voted_before(trial: TrialIndex, refused: Sequence[RaftCall], newest: dict[int, tuple[int, int]]) -> bool:
@@ -99,7 +98,7 @@ def newer_log_refused(trial: TrialIndex) -> Iterator[Finding]:
             f"to server {call.sent.server}, whose log ends with entry {call.args.lastlogindex} of term "
             f"{call.args.lastlogterm}. A log with a later last term is more up-to-date, even if it is shorter "
             "(section 5.4.1)",
-            places=[trial.handler("vote")],
+            places=[trial.places.handler("vote")],
         )
 
 
@@ -151,7 +150,7 @@ def voters_never_stand(trial: TrialIndex) -> Iterator[Finding]:
         f"{named_servers(silent)} refused candidates with older logs, heard no leader, and never asked for votes from "
         f"{since:.3f} s to the end at {trial.end:.1f} s",
         question,
-        places=[trial.handler("vote")],
+        places=[trial.places.handler("vote")],
     )
 
 
@@ -184,7 +183,7 @@ def winner_does_not_lead(trial: TrialIndex) -> Iterator[Finding]:
                 f"server {server} had {len(voters)} of {trial.n} votes in term {term} by {last:.3f} s, its own "
                 f"included, and said at {time_of(later)} that it does not lead",
                 "does it count its own vote, is it still a candidate, and does it step down only for a newer term?",
-                places=[*pointers.after_call(trial, "vote"), *trial.places.users("votes"), pointers.election(trial)],
+                places=[*trial.places.after_call("vote"), *trial.places.users("votes"), trial.places.election()],
             )
 
 
@@ -248,7 +247,7 @@ def heartbeats_pause(trial: TrialIndex) -> Iterator[Finding]:
             f"{statistics.median(pauses):.2f} s after the last AppendEntries to it",
             "does the leader go on sending heartbeats, does each reset the election timer, and are election timeouts "
             "several times longer than the time between them?",
-            places=[trial.handler("append"), *pointers.way_to_call(trial, "append")],
+            places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
         )
 
 

@@ -9,8 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link, unsent
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
@@ -30,7 +29,7 @@ def no_heartbeats(trial: TrialIndex) -> Iterator[Finding]:
             term, time = state.term, state.time
             if state.leads and (server, term) not in sent and time > led.setdefault(term, time) + REACTION_TIME:
                 said = f"server {server} said from {led[term]:.3f} s to {time:.3f} s that it leads term {term}"
-                yield pointers.unsent(trial, "append", f"{said}, and sent no AppendEntries in that term")
+                yield unsent(trial, "append", f"{said}, and sent no AppendEntries in that term")
 
 
 @detects("rare heartbeats", TIMING)
@@ -66,7 +65,7 @@ def heartbeats_to_itself(trial: TrialIndex) -> Iterator[Finding]:
                 yield Finding(
                     f"server {server} sent AppendEntries of term {call.term} to itself, at {time_of(call.sent)}, and "
                     f"said at {time_of(later)} that it does not lead that term",
-                    places=[trial.call_site("append")],
+                    places=[trial.places.call_site("append")],
                 )
 
 
@@ -84,12 +83,12 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[Finding]:
         later = trial.servers[receiver.server].state_after(call.delivered.time + patience, receiver.incarnation)
         if later and (later.term or 0) < term:
             message = "a reply" if in_reply else call.sent.request.method
-            places = pointers.after_call(trial, call.kind) if in_reply else [trial.handler(call.kind)]
+            places = trial.places.after_call(call.kind) if in_reply else [trial.places.handler(call.kind)]
             yield Finding(
                 f"server {receiver.server} received {message} with term {term} at {time_of(receiver)}, and said at "
                 f"{time_of(later)} that its term is {later.term}",
                 f"does it adopt the newer term of every {'reply' if in_reply else 'request'}?",
-                places=[*places, *pointers.term_adopters(trial)],
+                places=[*places, *trial.places.term_adopters()],
             )
 
 
@@ -106,9 +105,12 @@ def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
             if call.kind not in HANDLERS:
                 continue
             if call.sent.server == server and call.reply_term == term and call.delivered:
-                learned, places = f"a reply at {time_of(call.delivered)}", pointers.after_call(trial, call.kind)
+                learned, places = f"a reply at {time_of(call.delivered)}", trial.places.after_call(call.kind)
             elif call.sent.to == server != call.sent.server and call.term == term and call.began:
-                learned, places = f"a request at {time_of(call.began)}", list(filter(None, [trial.handler(call.kind)]))
+                learned, places = (
+                    f"a request at {time_of(call.began)}",
+                    list(filter(None, [trial.places.handler(call.kind)])),
+                )
             else:
                 continue
             yield Finding(
@@ -117,7 +119,7 @@ def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
                 "does it become a follower when it adopts a newer term, and check its role before each request?",
                 events=[call.began or call.sent, act],
                 variables=("role", "term"),
-                places=[*places, *pointers.term_adopters(trial), *pointers.way_to_call(trial, "append")],
+                places=[*places, *trial.places.term_adopters(), *trial.places.way_to_call("append")],
             )
 
 
@@ -149,5 +151,5 @@ def obeyed_older_leader(trial: TrialIndex) -> Iterator[Finding]:
                     "does AppendEntries refuse older leaders?",
                     events=[call.began],
                     variables=("term", "log"),
-                    places=[trial.handler("append")],
+                    places=[trial.places.handler("append")],
                 )

@@ -7,7 +7,6 @@ from dataclasses import replace
 from itertools import islice
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
@@ -32,7 +31,7 @@ def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
         if never and len(known.starts) > 1:
             yield Finding(
                 f"server {server} was restarted at {time_of(known.starts[1])}, and no server has ever saved anything",
-                places=pointers.saves(trial),
+                places=trial.places.saves(),
             )
 
 
@@ -50,18 +49,18 @@ def forgot_in_a_crash(trial: TrialIndex) -> Iterator[Finding]:
 def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
     saves = [saved.time for saved in trial.servers[start.server].saves if saved.time < start.time]
     if not saves:
-        return Finding(f"{said}; it had saved nothing", places=pointers.saves(trial))
+        return Finding(f"{said}; it had saved nothing", places=trial.places.saves())
     lines = trial.source.reads("ReadRaftState") or trial.source.reads("ReadState")
     if not lines:
         question = "does Make call ReadRaftState of the persister that it receives?"
         return Finding(said, question, places=[trial.source.head("Make")])
     said += f"; it had saved before, last at {max(saves):.3f} s"
-    if reason := pointers.never_called(trial, lines):
+    if reason := trial.places.why_uncalled(lines):
         return Finding(f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}")
     if function := _last_change(trial, start.server, max(saves), start.time):
         return Finding(said, "does it save after every change?", places=[function])
     question = "does it save after every change, and does Make restore all that it has saved?"
-    return Finding(said, question, places=[*pointers.saves(trial), *lines])
+    return Finding(said, question, places=[*trial.places.saves(), *lines])
 
 
 def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> Line | None:
@@ -72,10 +71,10 @@ def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> 
         if began.server == server and call.entries and call.reply.success and saved < began.time < until:
             earlier = (c for c, b in trial.received("append") if b.server == server and b.time <= saved)
             if not any(c.last >= call.last for c in earlier):
-                return trial.handler("append")
+                return trial.places.handler("append")
     elections = (requests[0].sent for (candidate, _, _), requests in trial.elections.items() if candidate == server)
     has_stood = any(saved + MAX_START_TIME < sent.time < until for sent in elections)
-    return pointers.election(trial) if has_stood else None
+    return trial.places.election() if has_stood else None
 
 
 def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:

@@ -126,7 +126,9 @@ class _LastPhase:
             leader = state.owner_of(call.sent)
             deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
             until = deposed[0].time - 0.001 if deposed else time
-            yield from islice(state.stalled(leader, self._trial.call_sites("append"), arrival.time + 0.01, until), 1)
+            yield from islice(
+                state.stalled(leader, self._trial.places.call_sites("append"), arrival.time + 0.01, until), 1
+            )
         if decision := state.decision_behind(began):
             yield state.decided(decision)
 
@@ -220,7 +222,7 @@ class _LastPhase:
 
     def _sends_nothing(self, owner: Owner, *others: Name) -> Iterator[Fact]:
         """The condition that keeps a server from sending AppendEntries."""
-        yield from islice(self._state.stalled(owner, self._trial.call_sites("append"), self._since), 4)
+        yield from islice(self._state.stalled(owner, self._trial.places.call_sites("append"), self._since), 4)
         yield from self._last(owner, *others)
 
 

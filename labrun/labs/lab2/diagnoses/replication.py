@@ -9,8 +9,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 from labrpc.harness.wording import named_servers, short_repr, time_of
-from labrun.labs.lab2.diagnoses import pointers
-from labrun.labs.lab2.diagnoses.common import MANY_REFUSALS, REACTION_TIME, answered_at, are_equal, by_link
+from labrun.labs.lab2.diagnoses.common import (
+    MANY_REFUSALS,
+    REACTION_TIME,
+    answered_at,
+    are_equal,
+    by_link,
+    hidden_errors,
+)
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.findings.finding import DEFECT, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
@@ -33,7 +39,7 @@ def no_entries_sent(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {took.server} accepted a command at {time_of(took)}, with index {took.index}, and remained "
                 "leader, but no AppendEntries ever contained an entry",
-                places=[trial.call_site("append")],
+                places=[trial.places.call_site("append")],
             )
 
 
@@ -62,7 +68,7 @@ def no_op_sent(trial: TrialIndex) -> Iterator[Finding]:
             else:
                 yield Finding(
                     f"{said}: Entries must begin after PrevLogIndex, without the placeholder at index 0",
-                    places=[trial.call_site("append")],
+                    places=[trial.places.call_site("append")],
                 )
 
 
@@ -77,7 +83,7 @@ def everything_refused(trial: TrialIndex) -> Iterator[Finding]:
         yield Finding(
             f"all {len(replies)} replies to AppendEntries have Success False, also {len(first)} with PrevLogIndex 0, "
             "which matches every log",
-            places=[trial.handler("append")],
+            places=[trial.places.handler("append")],
         )
 
 
@@ -106,8 +112,8 @@ def majority_not_committed(trial: TrialIndex) -> Iterator[Finding]:
                 f"server {leader.server}, leader of term {leader.term}, and {named_servers(followers)} had entry "
                 f"{index} by {majority:.3f} s, a majority, but LeaderCommit was still {leader.commit} at "
                 f"{leader.last:.3f} s",
-                question + pointers.hidden_errors(trial),
-                places=[*pointers.committing(trial), *pointers.after_call(trial, "append")],
+                question + hidden_errors(trial),
+                places=[*trial.places.committing(), *trial.places.after_call("append")],
             )
 
 
@@ -164,7 +170,7 @@ def entry_added_twice(trial: TrialIndex) -> Iterator[Finding]:
                     "does AppendEntries skip the entries that its log already has?",
                     events=[came[0], came[1]],
                     variables=("log",),
-                    places=[trial.handler("append")],
+                    places=[trial.places.handler("append")],
                 )
 
 
@@ -190,7 +196,7 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[Finding]:
                     "does AppendEntries refuse when its log is too short?",
                     events=[began],
                     variables=("log",),
-                    places=[trial.handler("append")],
+                    places=[trial.places.handler("append")],
                 )
             if call.entries and call.yes is not False:
                 last[server] = max(last[server], call.last)
@@ -222,7 +228,7 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[Finding]:
                     f"row, from {time_of(last[0].sent)} to {time_of(call.sent)}, with PrevLogIndex "
                     f"{last[0].previous}, {last[1].previous} and so on down to {call.previous}: let a refusal say how "
                     "far the leader must go back (the end of section 5.3)",
-                    places=[trial.handler("append"), *pointers.leader_setters(trial, "next")],
+                    places=[trial.places.handler("append"), *trial.places.leader_setters("next")],
                 )
                 break
 
@@ -247,7 +253,7 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[Finding]:
                 yield Finding(
                     f"server {call.sent.server} sent server {call.sent.to} PrevLogIndex {call.previous} at "
                     f"{time_of(call.sent)}, after a refusal: {advice}",
-                    places=[line or trial.call_site("append")],
+                    places=[line or trial.places.call_site("append")],
                 )
     last = max(refusals, key=answered_at, default=None)
     if line and last and (last.previous or 0) - step < first and any("IndexError" in e for e in trial.errors):
@@ -280,7 +286,7 @@ def entries_sent_again(trial: TrialIndex) -> Iterator[Finding]:
                 f"server {first.server} sent server {first.to} entries that it had accepted long before, {len(again)} "
                 f"times from {time_of(first)} on",
                 "are nextIndex and matchIndex updated after the Call of AppendEntries?",
-                places=[trial.call_site("append"), *pointers.leader_setters(trial, "next")],
+                places=[trial.places.call_site("append"), *trial.places.leader_setters("next")],
             )
 
 
@@ -303,5 +309,5 @@ def lost_call_taken_for_refusal(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {first.server} decreased nextIndex of server {first.to} {len(lost)} times after a Call that "
                 f"returned False, such as the one at {time_of(first)}: no reply is no refusal",
-                places=[trial.call_site("append")],
+                places=[trial.places.call_site("append")],
             )

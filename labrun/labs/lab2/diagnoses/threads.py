@@ -7,7 +7,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME
 from labrun.labs.lab2.diagnoses.leaders import intervals
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
@@ -84,7 +83,7 @@ def calls_wait_for_calls(trial: TrialIndex) -> Iterator[Finding]:
         else:
             yield Finding(
                 f"server {server} calls one peer after another: {observed}; use one thread for each Call",
-                places=pointers.way_to_call(trial, first.kind),
+                places=trial.places.way_to_call(first.kind),
             )
 
 
@@ -101,7 +100,7 @@ def silent_during_a_call(trial: TrialIndex) -> Iterator[Finding]:
             f"server {call.sent.server}, leader of term {call.term}, sent server {follower} nothing from "
             f"{call.sent.time:.3f} s to {until:.3f} s, while its Call to server {call.sent.to} had not returned",
             "does each Call have a thread of its own?",
-            places=[trial.call_site("append")],
+            places=[trial.places.call_site("append")],
         )
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from labrpc.harness.wording import named_servers, time_of
-from labrun.labs.lab2.diagnoses import pointers
 from labrun.labs.lab2.diagnoses.common import by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -109,9 +108,9 @@ def _places(trial: TrialIndex, kind: str, method: str, purpose: str) -> list[Lin
     """The Call of a method, and the functions that lead there."""
     if kind not in HANDLERS:
         return trial.places.calls(method)
-    line = trial.call_site(kind)
+    line = trial.places.call_site(kind)
     if line and purpose == ANNOUNCEMENTS:
-        setters = pointers.leader_setters(trial, "commit")
+        setters = trial.places.leader_setters("commit")
         ways = (trial.places.way_from(setter, line) for setter in setters)
         return [line, *next((way[:1] for way in ways if len(way) > 1), setters)]
-    return pointers.way_to_call(trial, kind)
+    return trial.places.way_to_call(kind)

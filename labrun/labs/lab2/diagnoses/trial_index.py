@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import ast
 import functools
-import re
 from collections.abc import Hashable, Iterator
 from typing import cast
 
 from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
-from labrun.labs.lab2.model.history import HANDLERS, History
-from labrun.labs.lab2.model.message_fields import kind_of
+from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Name, Variables, find_variables
 from labrun.labs.lab2.variables.behaviour import observe
@@ -22,11 +19,9 @@ from labwatch.findings.fact import Fact
 from labwatch.source import Line
 from labwatch.source.code import Variable
 
-METHOD = re.compile(r"\w+\.\w+")  # as Call expects it
-
 
 class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
-    """A trial of Rafts. A `kind` of RPC is a key of HANDLERS."""
+    """A trial of Rafts."""
 
     serves_the_test = True  # whether the harness reads applyCh, and not a service of the student
 
@@ -40,25 +35,7 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
 
     @functools.cached_property
     def places(self) -> Places:
-        return Places(self.source, self.variables)
-
-    def method(self, kind: str) -> str:
-        """The solution's name for an RPC: the one that it has sent, or one in its source that the rules accept."""
-        if call := next(self.calls_of(kind), None):
-            return call.sent.method_name
-        texts = {node: node.value for node in self.source.nodes(ast.Constant) if isinstance(node.value, str)}
-        named = (node for node, text in texts.items() if METHOD.fullmatch(text) and kind_of(text) == kind)
-        written = self.source.likeliest(named)
-        return texts[written[0]].rpartition(".")[2] if written else HANDLERS[kind]
-
-    def handler(self, kind: str) -> Line | None:
-        return self.source.head(self.method(kind))
-
-    def call_sites(self, kind: str) -> list[Line]:
-        return self.places.calls(self.method(kind))
-
-    def call_site(self, kind: str) -> Line | None:
-        return next(iter(self.call_sites(kind)), None)
+        return Places(self.source, self.variables, self)
 
     # --- for the code that knows no protocol ---
 

@@ -11,13 +11,12 @@ from collections.abc import Iterator
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields, named_servers, time_of
-from labrun.labs.lab2.diagnoses.pointers import way_to_call
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.detectors.locks import line_of
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import code_patterns
-from labwatch.source.lines import Line, describe
+from labwatch.source.lines import Line
 
 LONG = 3.0  # s that an operation does not need while all servers are connected
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
@@ -66,8 +65,8 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[Finding]:
             f"{time:.3f} s, when entry {index} was due"
         )
         reader = service.places.applying()
-        if reader and (unused := service.places.unused_before(reader[0])):
-            yield Finding(f"{said}: no line calls or starts {describe([unused])}")
+        if reader and (reason := service.places.why_uncalled([reader[0]])):
+            yield Finding(f"{said}: {reason}")
         yield Finding(said, "where does the thread that reads it wait, or has it ended?", places=reader)
 
 
@@ -202,7 +201,7 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
         2: Finding(
             f"the leader usually sends an entry only {delay} after Start has returned",
             "does Start wait for the next heartbeat, instead of sending at once?",
-            places=[trial.source.head("Start"), *way_to_call(trial, "append")],
+            places=[trial.source.head("Start"), *trial.places.way_to_call("append")],
         ),
         4: Finding(
             f"the leader's Raft usually puts an entry on applyCh only {delay} after a majority has it: commit when the "
@@ -211,7 +210,7 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
         5: Finding(
             f"a handler usually answers only {delay} after its entry has come out of applyCh: wake it with a "
             "Condition, an Event or a queue, instead of polling",
-            places=[*service.places.readers("Start")[:1], *service.places.applying()],
+            places=[*service.places.first_readers("Start"), *service.places.applying()],
         ),
     }.get(step)
 

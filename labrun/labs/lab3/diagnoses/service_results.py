@@ -14,7 +14,6 @@ from labrpc.harness.wording import describe_fields, short_repr, time_of
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
-from labwatch.source.lines import Line
 
 
 @detects("answers in a minority", SYMPTOM)
@@ -121,17 +120,12 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
                 f"{said}, and in between, {restored}",
                 "do servers recognise a repeated operation, and do they restore the table for that from the snapshot?",
                 kind="executed again after a snapshot",
-                places=_executing_and_decoding(service),
+                places=[*service.places.applying(), *service.places.first_readers("Encode", "Decode")],
             )
     yield Finding(
         f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once",
         places=service.places.applying(),
     )
-
-
-def _executing_and_decoding(service: ServiceIndex) -> list[Line]:
-    places = service.places
-    return [*places.applying(), *places.readers("Encode")[:1], *places.readers("Decode")[:1]]
 
 
 def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:

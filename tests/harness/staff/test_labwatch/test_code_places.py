@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import find_variables
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch.source import Source
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.lines import Line, describe
+from staff.support.fake_raft_trial import FakeTrial
 from support.solutions import find_service
 
 RAFT = """
@@ -52,7 +54,7 @@ def source_of(folder: Path, text: str) -> Source:
 
 
 def places_in(source):
-    return Places(source, find_variables(source))
+    return Places(source, find_variables(source), History([]))
 
 
 def names(lines: list[Line]) -> list[str]:
@@ -86,10 +88,19 @@ def test_function_is_unused_only_if_nothing_can_call_it(tmp_path: Path, start: s
 def test_functions_are_found_by_their_jobs(tmp_path: Path) -> None:
     places = places_in(source_of(tmp_path, RAFT))
     assert names(places.setters("term")) == ["stand", "follow"]  # not the constructor, nor the reply's Term
-    assert names(places.reply_readers(places.calls("RequestVote")[0])) == ["follow"]
-    assert places.builder("RequestVoteArgs").function == places.incrementer("term").function == "stand"
+    assert names(places.after_call("vote")) == ["ask", "follow"]
+    assert places.election().function == "stand"
     assert names(places.starters(places.source.head("ticker"))) == ["__init__"]
     assert places.setters("commit") == []
+
+
+def test_election_without_an_increment_begins_where_the_requests_are_made(tmp_path: Path) -> None:
+    trial = FakeTrial()
+    trial.vote(0, 1, 1)
+    history = History(trial.journal.events)
+    args = next(history.calls_of("vote")).sent.request.args_type.__name__
+    source = source_of(tmp_path, RAFT.replace("self.term += 1", "pass").replace("RequestVoteArgs", args))
+    assert Places(source, find_variables(source), history).election().function == "stand"
 
 
 @pytest.mark.parametrize(
