@@ -46,10 +46,12 @@ def describe_change(change: Change) -> str:
 def describe_place(stack: Sequence[Line]) -> str:
     """Name the line and its caller, because a correct helper may have been called by mistake."""
     lines = [line for line in stack if not line.function.startswith("<")] or stack  # such as <listcomp>
-    callers = [line for line in lines[1:2] if lines[0].function != "__init__"]
-    return " ".join(
-        f"{word} {line.function} ({line})" for word, line in zip(("in", "from"), (*lines[:1], *callers), strict=False)
-    )
+    if not lines:
+        return ""
+    place = f"in {lines[0].function} ({lines[0]})"
+    if len(lines) > 1 and lines[0].function != "__init__":
+        place += f" from {lines[1].function} ({lines[1]})"
+    return place
 
 
 def as_lines(facts: Iterable[Fact]) -> list[str]:

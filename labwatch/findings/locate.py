@@ -14,7 +14,7 @@ from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.senders import busiest_senders
-from labwatch.findings.state_index import StateIndex, is_constant, quote_request, variable_of
+from labwatch.findings.state_index import StateIndex, is_constant, quote_request
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
@@ -67,7 +67,7 @@ def _action_in(state: StateIndex[Any], event: j.OfServer) -> Action:
 def _likely_fields(trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Action]) -> list[Variable]:
     """The last fields that the handlers in some actions have changed, if possible for the last action's function."""
     changes = [change for action in actions if action.handled for change in state.changes_in_handler(action.handled)]
-    written = dict.fromkeys(variable_of(change) for change in reversed(changes) if type(change.new) is not float)
+    written = dict.fromkeys(change.variable for change in reversed(changes) if type(change.new) is not float)
     lines = (fact.stack[0] for fact in _describe(trial, state, actions[-1]) if fact.stack)
     used = {field for line in lines for field in state.code.variables_in_function(line)}
     return sorted(written, key=lambda field: field not in used)[:MAX_LIKELY_FIELDS]
@@ -83,7 +83,7 @@ def _changes_behind(
     for action in context:
         yield from _describe(trial, state, action)
         if action.handled:
-            yield from _work_of_handler(state, action.handled, fields)
+            yield from _work_of_handler(state, action.handled, fields[0][0] if fields else "")
 
     newest = state.last_changes(last.owner, fields, last.time)
     instances = [owner for owner in state.changes if owner[:2] == last.owner[:2]]
@@ -111,19 +111,18 @@ def _describe(trial: AnyTrial, state: StateIndex[Any], action: Action) -> Iterat
         yield from trial.action(action.event)
 
 
-def _work_of_handler(state: StateIndex[Any], call: Call, fields: Sequence[Variable]) -> Iterator[Fact]:
-    """The first condition on the main field that held in a handler, or else its last check; and the field's changes."""
+def _work_of_handler(state: StateIndex[Any], call: Call, field: str) -> Iterator[Fact]:
+    """The first condition on a field that held in a handler, or else its last check; and the field's changes."""
     decisions = state.decisions_in_handler(call)
-    names = {field[0] for field in fields[:1]}
-    looks = [d for d in decisions if any(read[0] in names for read in state.code.variables_read(d.line))]
+    looks = [d for d in decisions if any(read[0] == field for read in state.code.variables_read(d.line))]
     guards = {at[:2] for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
     checks = (decision for decision in reversed(decisions) if decision in looks or decision.line[:2] in guards)
     if decisive := next((decision for decision in looks if decision.outcome), None) or next(checks, None):
         yield state.decided(decisive, f"got {quote_request(call)}; ")
-    yield from state.facts(change for change in state.changes_in_handler(call) if change.field in names)
+    yield from state.facts(change for change in state.changes_in_handler(call) if change.field == field)
 
 
 def _is_decrease(change: Change) -> bool:
     """Whether a number in a field has decreased. Most numbers of a protocol only grow; a negative one is a mark."""
-    is_field = len(change.path) == len(variable_of(change))
+    is_field = len(change.path) == len(change.variable)
     return is_field and type(change.old) is int and type(change.new) is int and 0 <= change.new < change.old

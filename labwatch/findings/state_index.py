@@ -18,7 +18,7 @@ from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.messages import decoded, sent_fields
 from labwatch.source.code import Code, Variable
 from labwatch.source.lines import Line
-from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, fields_after
+from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
 from labwatch.trial_model import Call, CallType, TrialModel
 
@@ -46,15 +46,11 @@ class Step(Generic[CallType]):
         return any(line.function == function for line in self.changes[0].origin.stack)
 
 
-def variable_of(change: Change) -> Variable:
-    return tuple(step for step in change.path if isinstance(step, str))
-
-
 def concerns(change: Change, *variables: Variable) -> bool:
     """Whether a change is in one of these variables, or replaces an object that contains one. () matches nothing."""
     for variable in variables:
         if variable and change.path[0] == variable[0]:
-            own = variable_of(change)
+            own = change.variable
             if own[: len(variable)] == variable[: len(own)]:
                 return True
     return False
@@ -71,9 +67,7 @@ class StateIndex(Generic[CallType]):
         self.failure = next((event for event in self.events.values() if isinstance(event, j.Failed)), None)
         self.end = self.failure.time if self.failure else trial.end  # s
         self.position = {change: n for n, change in enumerate(recording.changes)}
-        self.changes: dict[Owner, list[Change]] = defaultdict(list)
-        for change in recording.changes:
-            self.changes[change.owner].append(change)
+        self.changes = by_owner(recording.changes)
         self.decisions: dict[Owner, list[Decision]] = defaultdict(list)
         for decision in recording.decisions:
             self.decisions[decision.owner].append(decision)
@@ -147,7 +141,7 @@ class StateIndex(Generic[CallType]):
         """Describe the variables that hold data, each as `name = value`. Those that have changed come first."""
         found = {}
         for change in sorted(self.changes_before(owner, variables, position), key=is_constant):
-            name = variable_of(change)[: _attributes_in_a_row(change)]
+            name = change.variable[: _attributes_in_a_row(change)]
             value = self.value(owner, name, position)
             if not is_opaque(value):
                 found[name] = f"{'.'.join(name)} = {value_text(value, 40)}"
@@ -162,9 +156,11 @@ class StateIndex(Generic[CallType]):
 
     # --- facts ---
 
+    def fact(self, change: Change) -> Fact:
+        return Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
+
     def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
-        for change in changes:
-            yield Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
+        return map(self.fact, changes)
 
     def last_fact(self, change: Change, until: float) -> Fact:
         """Describe the last change of a field up to a time.
@@ -172,8 +168,8 @@ class StateIndex(Generic[CallType]):
         A field that still has its first value leaves no change to show, so the fact lists the lines that could change
         it. Either none of them has run with a new value, or the line that should change the field is missing.
         """
-        (fact,), made = self.facts([change]), change.origin.line
-        variable, until = variable_of(change), min(until, self.end, self.recording.until or math.inf)
+        fact, made = self.fact(change), change.origin.line
+        variable, until = change.variable, min(until, self.end, self.recording.until or math.inf)
         if not is_constant(change) or made is None or is_opaque(change.new):
             return fact
         if self.last_changes(change.owner, [variable], until) != [change]:  # another part of an object has changed
@@ -312,7 +308,9 @@ class StateIndex(Generic[CallType]):
         found, unreached = [], set()
         for line in lines:
             met = [(recent[at[:2]], needed) for at, needed in self.code.guards(line) if at[:2] in recent]
-            found += [decisions for decisions, needed in met if all(d.outcome != needed for d in decisions)][:1]
+            blocking = (decisions for decisions, needed in met if all(d.outcome != needed for d in decisions))
+            if first := next(blocking, None):
+                found.append(first)
             if not met and line.function != "__init__":
                 unreached.add(line.function)
         callers = [line for function in sorted(unreached) for line in self.source.uses(function)]

@@ -166,9 +166,6 @@ class Recording:
     def changes_until(self, time: float) -> list[Change]:
         return self.changes[: bisect_right(self.changes, time, key=lambda change: change.time)]
 
-    def fields_at(self, owner: Owner, time: float) -> dict[str, Value]:
-        return fields_after(change for change in self.changes_until(time) if change.owner == owner)
-
 
 def by_owner(changes: Iterable[Change]) -> dict[Owner, list[Change]]:
     """Group changes. The result gives [] for any other owner."""

@@ -72,7 +72,8 @@ def _had_voted_before(trial: TrialIndex, refused: Sequence[RaftCall], newest: di
     """Whether all servers that refused had voted in an older term, and no candidate's log was shorter."""
     first: dict[int, int] = {}  # by server: the first term in which it voted
     for call in trial.calls_of("vote"):
-        for voter in (call.sent.server, *([call.sent.to] if call.yes else [])):
+        voters = (call.sent.server, call.sent.to) if call.yes else (call.sent.server,)
+        for voter in voters:
             first[voter] = min(call.term, first.get(voter, call.term))
     had_voted = all(call.sent.to in first and first[call.sent.to] < call.term for call in refused)
     return had_voted and all((c.args.lastlogindex or 0) >= newest.get(c.sent.to, (0, 0))[1] for c in refused)
@@ -116,8 +117,10 @@ def _newest_entries(trial: TrialIndex) -> dict[int, tuple[int, int]]:
         found[took.server].append((took.term or 0, took.index or 0))
     for call in (c for c in trial.calls.values() if c.entries or c.kind == "install"):
         term = next((term for index, term, _ in trial.entries(call) if index == call.last), None) or call.term
-        for server in (call.sent.server, call.sent.to) if call.began else (call.sent.server,):
-            found[server].append((term, call.args.lastincludedindex or call.last))
+        entry = term, call.args.lastincludedindex or call.last
+        found[call.sent.server].append(entry)
+        if call.began:
+            found[call.sent.to].append(entry)
     if found and not trial.has_field("append", "entries"):  # then any log may contain any entry
         return dict.fromkeys(trial.servers, max(map(max, found.values())))
     return {server: max(entries) for server, entries in found.items()}

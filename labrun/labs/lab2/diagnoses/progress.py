@@ -115,7 +115,7 @@ class _LastPhase:
         began = next(iter(state.last_changes(candidate, [self._variables["term"]], time)), None)
         if began is None:
             return
-        yield from state.facts([began])
+        yield state.fact(began)
         yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
         if heard := [
             (c, e) for c, e in self._trial.received("append") if e.server == candidate.server and e.time < time
@@ -169,7 +169,7 @@ class _LastPhase:
         moves = [(c, s.answered) for s in steps for c in s.of(next_index) if _may_concern(c.path, follower.server)]
         move, cause = moves.pop() if moves else (None, None)
         if move:
-            yield from state.facts([move])
+            yield state.fact(move)
         if call.yes is not True:
             yield from islice(self._refusal(call), 3)
         is_progress = cause is not None and (cause.kind == "install" or (cause.yes and cause.entries))
@@ -178,7 +178,7 @@ class _LastPhase:
         if move is None or move.time < self._since:
             yield from islice(state.unchanged(leader, next_index, self._since), 2)
         if moves:
-            yield from state.facts([moves[-1][0]])
+            yield state.fact(moves[-1][0])
         yield from self._last(leader, "log", "match", "base")
 
     def _not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:

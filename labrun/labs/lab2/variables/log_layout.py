@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from labwatch import journal as j
 from labwatch.state.recording import Change, by_owner, fields_after
-from labwatch.state.values import ABSENT, Key, Object, Path, Value
+from labwatch.state.values import ABSENT, Key, Object, Path, Value, parts_of
 from labwatch.views.narrator import LogLayout
 
 
@@ -54,7 +54,7 @@ def _is_ever_empty(changes: Sequence[Change], path: Path) -> bool:
     for of in by_owner(change for change in changes if change.is_initial).values():
         value: Value = Object("", fields_after(of))
         for step in path:
-            value = dict(_named_parts(value)).get(step)
+            value = parts_of(value).get(step)
         if value == ():
             return True
     return False
@@ -84,7 +84,7 @@ def _containers_in(path: Path, value: Value) -> Iterator[tuple[Path, Value]]:
 
 def _numbers_in(entry: Value) -> Iterator[tuple[str | Key, int]]:
     """Yield the parts of an object, dict or tuple that could be a term."""
-    parts = ((Key(n), part) for n, part in enumerate(entry[:4])) if isinstance(entry, tuple) else _named_parts(entry)
+    parts = parts_of(entry[:4]).items() if isinstance(entry, tuple) else _named_parts(entry)
     return ((step, part) for step, part in parts if type(part) is int)
 
 

@@ -21,8 +21,6 @@ from labwatch.findings.state_index import StateIndex, is_constant
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
 
-LOST = "no longer contains"
-
 State = StateIndex[RaftCall]
 
 
@@ -54,8 +52,8 @@ def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
         return
     get, write, kind = contradiction
     effects = list(_effects(state, answer.server, write, get.returned)) if kind != "replaced" else []
-    yield from effects[-2:]
-    if kind == "missing" and effects and LOST not in effects[-1].text:  # only the Get lacks the value
+    yield from (fact for fact, _ in effects[-2:])
+    if kind == "missing" and effects and effects[-1][1]:  # only the Get lacks the value
         yield from _follow(state, service, get)
     elif kind == "missing" and effects:
         yield from _snapshot_without(state, service, write)
@@ -75,8 +73,8 @@ def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> 
         yield state.action(origin, Owner("service", first.server, first.incarnation), text)
 
 
-def _effects(state: State, server: int, write: Operation, until: float) -> Iterator[Fact]:
-    """The changes after which a server's value for the key contained the write's value more or less often."""
+def _effects(state: State, server: int, write: Operation, until: float) -> Iterator[tuple[Fact, int]]:
+    """The changes in how often a server's value for the key contained the write's value, each with the new count."""
     counts: dict[str, int] = {}  # by field
     changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
     # A constructor begins with an empty table, also if it then restores the data.
@@ -89,8 +87,8 @@ def _effects(state: State, server: int, write: Operation, until: float) -> Itera
                 path = change.path if Key(write.key) in change.path else (*change.path, Key(write.key))
                 value = value_text(write.value) + (f" {count} times" if count > 1 else "")
                 restart = " after the restart" if change.is_initial and change.origin.stack else ""
-                text = f"{path_text(path)} {'now contains' if count else LOST} {value}{restart}"
-                yield from (replace(fact, text=text) for fact in state.facts([change]))
+                text = f"{path_text(path)} {'now contains' if count else 'no longer contains'} {value}{restart}"
+                yield replace(state.fact(change), text=text), count
 
 
 def _value_for(change: Change, key: str) -> str | None:
@@ -121,8 +119,9 @@ def _follow(state: State, service: ServiceIndex, operation: Operation, server: i
             text = f"passed {short_repr(entry.took.command)} to Start, index {entry.index}"
             yield Fact(origin.time, owner, text, origin.stack, state.position_at(origin.time) - 0.75)
         yield from islice(_execution(state, entry.took.server if server is None else server, entry.index, numbers), 3)
-        if origin is not None and (not is_regular or operation.kind == "Get"):
-            yield from map(state.decided, _later_decisions(state, owner, origin)[-1:])
+        is_suspect = not is_regular or operation.kind == "Get"
+        if origin is not None and is_suspect and (later := _later_decisions(state, owner, origin)):
+            yield state.decided(later[-1])
     if last is not None:
         if not entries:
             yield from _decision_without_start(state, last)
@@ -166,7 +165,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
     if not found:
         return
-    receipt, following = receipts[found[-1]], receipts[found[-1] + 1 :][:1]
+    receipt, *following = receipts[found[-1] :]
     owner, origin, until = receipt.owner, receipt.origin, following[0].origin.time if following else math.inf
     changes = [c for c in state.changes[owner] if c.origin.ident == origin.ident and origin.time <= c.time < until]
     decisions = [d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until]
@@ -187,9 +186,8 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
         yield state.decided(decision, f"received entry {index}; ")
         inputs = state.between(owner, state.code.variables_read(decision.line), 0.0, decision.time)
         inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
-        yield from state.facts(
-            [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)][-1:]
-        )
+        if of_client := [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)]:
+            yield state.fact(of_client[-1])
     yield from state.facts(stored[:1] or (change for change in changes if len(change.path) > 1))
 
 

@@ -165,7 +165,9 @@ def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) ->
 @detects("answers early", SYMPTOM)
 def write_returned_early(service: ServiceIndex) -> Iterator[Finding]:
     """The test found a wrong result on a key, and a write on that key returned before any server had applied it."""
-    for write in service.harness.history if service.shows_operations() else ():
+    if not service.shows_operations():
+        return
+    for write in service.harness.history:
         is_finished = write.kind != "Get" and write.returned < math.inf
         is_wrong = write.key in service.wrong_keys
         if is_finished and is_wrong and not _is_committed(service, write):

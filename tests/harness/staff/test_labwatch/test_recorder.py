@@ -56,6 +56,10 @@ class Server:
 """
 
 
+def fields_at(recording, owner, time):
+    return fields_after(change for change in recording.changes_until(time) if change.owner == owner)
+
+
 class Program:
     """An instrumented module with one recorded server, outside any world."""
 
@@ -213,7 +217,7 @@ def test_replayed_changes_give_the_fields(tmp_path: Path) -> None:
     inspector = Inspector(lambda module: module == __name__)
     for _ in range(150):
         program.act()
-        fields = program.recording.fields_at(SERVER, 0.0)
+        fields = fields_at(program.recording, SERVER, 0.0)
         for name in ("log", "table", "seen", "queue"):
             assert fields[name] == inspector.copy(getattr(program.server, name))
 
@@ -246,7 +250,7 @@ def test_server_has_its_number_in_the_journal_and_only_its_own_fields(tmp_path):
     program = Program(tmp_path, "pass", top)
     program.journal.started(4, 2, [])  # the second start of the second server in a second group
     program.recorder.following("server", program.module.make)(1)
-    assert program.recording.fields_at(Owner("server", 4, 2), 0.0) == program.recording.fields_at(SERVER, 0.0)
+    assert fields_at(program.recording, Owner("server", 4, 2), 0.0) == fields_at(program.recording, SERVER, 0.0)
 
 
 def test_recorder_keeps_no_object_alive(tmp_path: Path) -> None:
@@ -264,7 +268,7 @@ def test_recorder_keeps_no_object_alive(tmp_path: Path) -> None:
 def test_large_dict_is_no_longer_compared(tmp_path: Path) -> None:
     program = Program(tmp_path, f"self.table.update(dict.fromkeys(range({MAX_KEYS + 1})))\nself.table[0] = 1")
     assert len(program.act()) == 1
-    assert program.recording.fields_at(SERVER, 0.0)["table"] == Opaque(f"<dict of more than {MAX_KEYS} items>")
+    assert fields_at(program.recording, SERVER, 0.0)["table"] == Opaque(f"<dict of more than {MAX_KEYS} items>")
 
 
 def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: Path) -> None:
@@ -341,7 +345,7 @@ def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.Monk
     part: Recording = failed_and_repeated(raft, "TestReElection2A").recording
     assert whole.since == 0 < part.since <= part.changes[0].time
     assert len(part.changes) < len(whole.changes)
-    assert part.fields_at(SERVER, 100.0) == whole.fields_at(SERVER, 100.0)
+    assert fields_at(part, SERVER, 100.0) == fields_at(whole, SERVER, 100.0)
 
 
 def test_repetition_does_not_stop_in_a_debugger() -> None:
