@@ -26,7 +26,12 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
         facts = as_lines(fact for finding in findings for fact in locate(finding, trial))
     except Exception as e:
         facts = [no_facts(e)]
-    causes = (word(finding, trial) for finding in shown)
+    causes = []
+    for finding in shown:
+        try:
+            causes.append(word(finding, trial))
+        except Exception as e:
+            causes.append(no_cause(e))
     return Explanation(tuple(facts), tuple(causes), tuple(finding.kind for finding in shown))
 
 

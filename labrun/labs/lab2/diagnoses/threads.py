@@ -67,8 +67,8 @@ def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
 
 
 @detects("waits for a Call", SYMPTOM)
-def calls_wait_for_calls(trial: TrialIndex) -> Iterator[Finding]:
-    """A Call was sent only when another one had returned."""
+def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
+    """A Call was sent only when another one had returned, or a leader was silent for long during a Call."""
     for first, second in _queued_calls(trial):
         server = first.sent.server
         observed = (
@@ -85,16 +85,8 @@ def calls_wait_for_calls(trial: TrialIndex) -> Iterator[Finding]:
                 f"server {server} calls one peer after another: {observed}; use one thread for each Call",
                 places=trial.places.way_to_call(first.kind),
             )
-
-
-@detects("waits for a Call", SYMPTOM)
-def silent_during_a_call(trial: TrialIndex) -> Iterator[Finding]:
-    """A leader sent a follower nothing for long enough to cause an election, while its last Call was under way.
-
-    A leader that has sent heartbeats during such a Call was only slow, so this diagnosis does not apply.
-    """
     if _sends_during_calls(trial):
-        return
+        return  # a silent leader was only slow
     for call, follower, until in _silences(trial):
         yield Finding(
             f"server {call.sent.server}, leader of term {call.term}, sent server {follower} nothing from "

@@ -54,10 +54,7 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *of_service(
         service_results.answered_in_minority,
         service_progress.saved_data_grows,
-        service_progress.source_waits_with_lock,
-    ),
-    *only_if(lambda trial: trial.evidence.is_hang, locks.wait_with_lock_held),
-    *of_service(
+        service_progress.waits_with_lock,
         service_progress.slow_step,
         service_progress.service_stopped_reading,
         service_progress.handler_waits,

@@ -63,6 +63,12 @@ def test_detector_of_a_consequence_does_not_run():
     assert explain(faulty, finds("a", SYMPTOM)).kinds == ("internal error", "a")
 
 
+def test_internal_error_in_the_places_of_a_cause_costs_only_that_cause():
+    faulty, sound = explain(finds("a", DEFECT, places=["no line"]), finds("b", DEFECT)).causes
+    assert "internal error" in faulty
+    assert sound == "saw b"
+
+
 def test_earliest_wrong_step_is_shown():
     first, second = FakeTrial().journal.events[:2]
     steps = earliest(finds("late", WRONG_STEP, events=[first, second]), finds("early", WRONG_STEP, events=[first]))
