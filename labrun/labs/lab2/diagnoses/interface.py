@@ -34,7 +34,7 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
             term = next((term for time, term, _ in reversed(terms) if time <= took.time), 0)
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
-                f"{time_of(took)}, but the server led term {term}"
+                f"{time_of(took)}, but the server was in term {term}"
             )
 
 

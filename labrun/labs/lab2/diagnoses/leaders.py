@@ -15,6 +15,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch import journal as j
 from labwatch.findings.finding import SYMPTOM, TIMING, WRONG_STEP, Finding, detects
+from labwatch.source import Line
 
 
 @detects("no heartbeats", SYMPTOM)
@@ -83,43 +84,44 @@ def newer_term_ignored(trial: TrialIndex) -> Iterator[Finding]:
         later = trial.servers[receiver.server].state_after(call.delivered.time + patience, receiver.incarnation)
         if later and (later.term or 0) < term:
             message = "a reply" if in_reply else call.sent.request.method
-            places = trial.places.after_call(call.kind) if in_reply else [trial.places.handler(call.kind)]
             yield Finding(
                 f"server {receiver.server} received {message} with term {term} at {time_of(receiver)}, and said at "
                 f"{time_of(later)} that its term is {later.term}",
                 f"does it adopt the newer term of every {'reply' if in_reply else 'request'}?",
-                places=[*places, *trial.places.term_adopters()],
+                places=_adopters(trial, call, in_reply=in_reply),
             )
+
+
+def _adopters(trial: TrialIndex, call: RaftCall, *, in_reply: bool) -> list[Line | None]:
+    """The functions that see the term in a request or in its reply, and those that adopt a term."""
+    readers = trial.places.after_call(call.kind) if in_reply else [trial.places.handler(call.kind)]
+    return [*readers, *trial.places.term_adopters()]
 
 
 @detects("leads on in a newer term", WRONG_STEP)
 def kept_leading(trial: TrialIndex) -> Iterator[Finding]:
-    """A server acted as leader of a term in which it was no candidate, after it had led an older one."""
+    """A server acted as leader of a term in which it was no candidate, after it had been one in an older term."""
     if trial.has_other_methods:
         return
     for (server, incarnation, term), act in trial.leaders.items():
         candidacies = [t for s, i, t in trial.elections if (s, i) == (server, incarnation) and t <= term]
         if not candidacies or term in candidacies:
             continue
+        was = "led" if (server, incarnation, max(candidacies)) in trial.leaders else "was a candidate in"
         for call in trial.calls.values():
-            if call.kind not in HANDLERS:
-                continue
-            if call.sent.server == server and call.reply_term == term and call.delivered:
-                learned, places = f"a reply at {time_of(call.delivered)}", trial.places.after_call(call.kind)
-            elif call.sent.to == server != call.sent.server and call.term == term and call.began:
-                learned, places = (
-                    f"a request at {time_of(call.began)}",
-                    list(filter(None, [trial.places.handler(call.kind)])),
-                )
-            else:
+            in_reply = call.sent.server == server and call.reply_term == term
+            in_request = call.sent.to == server != call.sent.server and call.term == term
+            arrival = call.delivered if in_reply else call.began if in_request else None
+            if call.kind not in HANDLERS or arrival is None or arrival.number > act.number:
                 continue
             yield Finding(
-                f"server {server} led term {max(candidacies)}, and at {time_of(act)} it acted as leader of term "
-                f"{term}, which it had only learned from {learned} (Figure 2, All Servers, rule 2)",
+                f"server {server} {was} term {max(candidacies)}, and at {time_of(act)} it acted as leader of term "
+                f"{term}, which it had only learned from a {'reply' if in_reply else 'request'} at {time_of(arrival)} "
+                "(Figure 2, All Servers, rule 2)",
                 "does it become a follower when it adopts a newer term, and check its role before each request?",
                 events=[call.began or call.sent, act],
                 variables=("role", "term"),
-                places=[*places, *trial.places.term_adopters(), *trial.places.way_to_call("append")],
+                places=[*_adopters(trial, call, in_reply=in_reply), *trial.places.way_to_call("append")],
             )
 
 

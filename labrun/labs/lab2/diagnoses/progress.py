@@ -126,9 +126,8 @@ class _LastPhase:
             leader = state.owner_of(call.sent)
             deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
             until = deposed[0].time - 0.001 if deposed else time
-            yield from islice(
-                state.stalled(leader, self._trial.places.call_sites("append"), arrival.time + 0.01, until), 1
-            )
+            sending = self._trial.places.call_sites("append")
+            yield from islice(state.stalled(leader, sending, arrival.time + 0.01, until), 1)
         if decision := state.decision_behind(began):
             yield state.decided(decision)
 
