@@ -55,9 +55,9 @@ def test_columns_show_methods_fields_faults_and_clients(trial):
     assert head.split() == ["time", "server", "0", "server", "1", "clients"]
     cells = [[line[start + 1 : start + 63].strip() for start in (10, 73, 136)] for line in lines[4:-1]]
     assert cells == [
-        ["", "", "client 0: Put(Key='a') -> 1: (Ok=False)"],
-        ["", "", "client 0: Put(Key='a') -> 0: (Ok=True)"],
-        ["AppendEntries(View=7) -> 1: (Ok=True)", "", ""],
+        ["", "", "client 0: Put(Key='a') -> 1: (Ok=False), 60 ms late"],
+        ["", "", "client 0: Put(Key='a') -> 0: (Ok=True), 60 ms late"],
+        ["AppendEntries(View=7) -> 1: (Ok=True), 50 ms late", "", ""],
         ["AppendEntries as before -> 1: 3 answered", "", ""],
         ["", "CUT OFF", ""],
         ["AppendEntries(View=7) -> 1: lost", "", ""],
@@ -68,7 +68,7 @@ def test_columns_show_methods_fields_faults_and_clients(trial):
 def test_narrow_columns_name_the_client(trial):
     lines = columns(trial.journal, width=60, narrator=PlainNarrator)
     assert lines[0] == "     time 0 1 C"
-    assert "| | *  client 0: Put(Key='a') -> 1: (Ok=False)" in [line[10:] for line in lines]
+    assert "| | *  client 0: Put(Key='a') -> 1: (Ok=False), 60" in [line[10:] for line in lines]
 
 
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
