@@ -202,8 +202,10 @@ def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
 
 def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Sequence[TestGrade]) -> list[HuntResult]:
     """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
+    if not g.hunt:
+        return []
     hunted = []
-    for key, r in known["hunt"].items() if g.hunt else ():
+    for key, r in known["hunt"].items():
         part = part_in_name(key.test)
         earned = sum(t.score for t in tests if t.part == part)
         cost = cost_of_hunt(earned, g.hunt_cost) if r.story else 0.0
