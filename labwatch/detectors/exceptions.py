@@ -11,7 +11,6 @@ from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
 from labwatch.findings.finding import CONTEXT, STALL, TIMING, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
-from labwatch.source import Source
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
@@ -67,7 +66,7 @@ def _missing_fields(state: StateIndex[Any], owner: Owner, raised: Raise, used: S
 
 
 def _describe_fields(state: StateIndex[Any], raised: Raise, used: Sequence[Variable]) -> str:
-    """Describe the server's fields: first those that are used, then changed ones, then others that a line reads."""
+    """Describe the server's fields: first those that are used, then changed ones, then others that a line has read."""
     if raised.owner is not None:
         fields = state.fields(raised.owner, raised.changes)
     else:  # Make has not returned yet
@@ -75,13 +74,9 @@ def _describe_fields(state: StateIndex[Any], raised: Raise, used: Sequence[Varia
         fields = this.fields if isinstance(this, Object) else {}
     changed = {change.field for change in state.recording.changes if not change.is_initial}
     first = {variable[0] for variable in used}
-    read = {node.attr for node in state.source.nodes(ast.Attribute) if _is_read(state.source, node)}
+    read = {node.attr for node, _ in state.source.executed(ast.Attribute) if isinstance(node.ctx, ast.Load)}
     relevant = [field for field in fields.items() if field[0] in read or field[0] in changed]
     return _describe(sorted(relevant, key=lambda field: (field[0] not in first, field[0] not in changed)))
-
-
-def _is_read(source: Source, attribute: ast.Attribute) -> bool:
-    return isinstance(attribute.ctx, ast.Load) and source.is_live(attribute)
 
 
 def _describe(variables: Sequence[tuple[str, Value]]) -> str:

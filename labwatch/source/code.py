@@ -197,8 +197,13 @@ class Code:
     def _results(self, name: str, caller: Line) -> list[ast.expr]:
         """The expressions that the functions of a name return, in the caller's piece of the solution."""
         functions = self._source.piece_of(caller).functions(name)
-        returns = (node for function, _ in functions for node in ast.walk(function) if isinstance(node, ast.Return))
-        return [node.value for node in self._source.likeliest(returns) if node.value]
+        returns: list[ast.Return] = []
+        for function, head in functions:
+            if self._source.has_run(head):
+                returns += (node for node, _ in self._source.executed(ast.Return, inside=function))
+            else:
+                returns += self._source.likeliest(node for node in ast.walk(function) if isinstance(node, ast.Return))
+        return [node.value for node in returns if node.value]
 
     def _nodes_of_function(self, line: Line) -> list[ast.AST]:
         """The nodes of the innermost function around a line."""

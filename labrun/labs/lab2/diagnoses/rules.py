@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import journal as j
 from labwatch.findings.finding import WARNING, WRONG_STEP, Finding, detects
+from labwatch.source import Line
 
 PERSISTENT = ("term", "vote", "log")
 
@@ -20,7 +21,16 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
         said = (
             f"the paper forbids this: {finding.observation}" if finding.certainty == "proved" else finding.observation
         )
-        yield replace(finding, observation=said, question=_ask_about_restart(trial, finding) or finding.question)
+        question = _ask_about_restart(trial, finding) or finding.question
+        yield replace(finding, observation=said, question=question, places=_readers_of_newer_term(trial, finding))
+
+
+def _readers_of_newer_term(trial: TrialIndex, finding: Finding) -> Sequence[Line | None]:
+    """The code that should have deposed a leader after a reply. It has changed nothing, so no variable leads there."""
+    first = finding.events[0]
+    if finding.kind != "leads an old term" or not isinstance(first, j.OfCall) or first.call not in trial.calls:
+        return finding.places
+    return [*trial.places.after_call(trial.calls[first.call].kind), *trial.places.term_adopters()]
 
 
 def _ask_about_restart(trial: TrialIndex, finding: Finding) -> str:
@@ -36,6 +46,14 @@ def _ask_about_restart(trial: TrialIndex, finding: Finding) -> str:
     return (
         f"did server {server} save its {finding.variables[0]}, and read it when it restarted at {restarts[-1]:.3f} s?"
     )
+
+
+@detects("older snapshot saved", WRONG_STEP)
+def older_snapshot(trial: TrialIndex) -> Iterator[Finding]:
+    """This warning of the rules is a wrong step, whose harm shows only after a restart."""
+    for finding in trial.evidence.of_rules:
+        if finding.kind == older_snapshot.kind:
+            yield replace(finding, places=[trial.source.head("Snapshot"), trial.places.handler("install")])
 
 
 @detects("warning of the rules", WARNING)

@@ -180,14 +180,14 @@ def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> Non
     source = source.replace("            self.broadcast()\n            return len", "            return len")
     (tmp_path / "myraft.py").write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSpeed3A").causes
-    assert re.search(r"after Start \(myraft.py:\d+\) has returned: Start waits for the next heartbeat", cause)
+    assert re.search(r"does Start wait for the next heartbeat.* See Start \(myraft.py:\d+\)", cause)
 
 
 @pytest.mark.release
 def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
     (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
-    assert "does Snapshot (myraft.py:9) " in cause
+    assert "See Snapshot (myraft.py:9) " in cause
 
 
 @pytest.mark.parametrize(

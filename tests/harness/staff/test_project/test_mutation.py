@@ -191,17 +191,17 @@ def test_aim_of_causes(functions: list[str], aim: str) -> None:
 
 
 EXPLAINED = [
-    ("raft", "ticker | while", "never", "TestInitialElection2A", "The way there is through"),
+    ("raft", "ticker | while", "never", "TestInitialElection2A", "no server ever sent RequestVote"),
     ("raft", "go | thread.start()", "delete", "TestInitialElection2A", "no line starts the Thread"),
     ("raft", "GetState", "self.role == LEADER: !=", "TestInitialElection2A", "had never asked for votes"),
     ("raft", "RequestVote | self.followNewerTerm", "delete", "TestInitialElection2A", "first adopt a newer term"),
-    ("raft", "startElection | self.role", "delete", "TestInitialElection2A", "whether the server is a candidate"),
-    ("raft", "startElection | self.go(", "twice", "TestPersist22C", "had granted 2 of its requests"),
-    ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "becomes a follower"),
-    ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "see what follows the Call"),
+    ("raft", "startElection | self.role", "delete", "TestInitialElection2A", "that it does not lead"),
+    ("raft", "startElection | self.go(", "twice", "TestPersist22C", "count each voter once"),
+    ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "had only learned from"),
+    ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "had been answered with term"),
     ("raft", "advanceCommitIndex | self.commitIndex", "delete", "TestBasicAgree2B", "LeaderCommit was still 0"),
-    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "can two threads put"),
-    ("raft", "Start | self.persist()", "delete", "TestPersist32C", "save after every change, also in Start"),
+    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "put at once"),
+    ("raft", "Start | self.persist()", "delete", "TestPersist32C", "save after every change"),
     ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "in the Raft"),
     ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),
     (

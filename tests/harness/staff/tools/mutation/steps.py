@@ -171,7 +171,7 @@ def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Fin
     warned = [
         *trial.rules.warnings.values(),
         *(hint for hint in trial.rules.hints if not hint.startswith(copy.true_hints)),
-        *([trial.findings.busy_loop.message] if trial.findings.busy_loop else []),
+        *([trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
     ]
@@ -217,7 +217,7 @@ def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
 
 
 def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
-    loop = [trial.findings.busy_loop.message] if trial.findings.busy_loop else []
+    loop = [trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []
     found = evidence.explain(trial, caught, error)
     output = str(error), *found.facts, *loop, *found.causes
     causes = *loop, *found.causes
