@@ -20,6 +20,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from _pytest.assertion.rewrite import AssertionRewritingHook
 
 PRELOADED = (
     "labrun.items.item_runner",
@@ -70,12 +71,12 @@ def _serve() -> None:
 
 
 def _preload() -> None:
-    """Import modules in a run without tests, because pytest warns about a plugin that it has not imported itself."""
+    """Import modules in a run without tests, so that pytest imports its plugins itself."""
     os.environ["PYTEST_ADDOPTS"] = "-p no:hypothesispytest -p no:terminal -p no:cacheprovider"
-    sys.path[0] = str(Path(__file__).parents[3])  # the lab's metadata there makes all its packages count as plugins
     with tempfile.TemporaryDirectory() as empty:
         pytest.main([empty], [_Preloader()])
-    del sys.path[0]
+    # The lab's metadata can make all its packages count as plugins. A new process would not have imported them yet.
+    AssertionRewritingHook._warn_already_imported = lambda self, name: None
     gc.collect()
     gc.freeze()
 
