@@ -118,7 +118,7 @@ class Solution:
 
     def owns(self, path: str) -> bool:
         """Whether a file belongs to the solution, or is a reference solution on which it may be based."""
-        return Path(path) in BASES.values() or self.contains(Path(path))
+        return _owns(self, path)
 
     def contains(self, file: Path) -> bool:
         """Whether a file lies in the solution's folders, and is neither the harness's nor a library's."""
@@ -131,6 +131,11 @@ class Solution:
                 file.is_relative_to(f) and not self.root.is_relative_to(f) for f in _foreign_folders(self.piece)
             )
         )
+
+
+@functools.lru_cache(maxsize=4096)  # each trial asks about the same files
+def _owns(solution: Solution, path: str) -> bool:
+    return Path(path) in BASES.values() or solution.contains(Path(path))
 
 
 @functools.cache
