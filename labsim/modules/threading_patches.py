@@ -185,7 +185,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
             if threading._profile_hook:
                 sys.setprofile(threading._profile_hook)
             try:
-                if sys.version_info >= (3, 14):
+                if sys.version_info >= (3, 14) and thread._context is not None:
                     thread._context.run(thread.run)
                 else:
                     thread.run()
