@@ -151,7 +151,7 @@ class Shims:
             "get_ident": lambda: s.current.number,
             "get_native_id": lambda: NATIVE_ID_OFFSET + s.current.number,
             "lock": lock,
-            "set_name": lambda name: None,
+            "set_name": str.encode,  # without effect, but it takes only a str, too
             "stack_size": lambda size=0: 0,  # without effect
             "start_joinable_thread": start_joinable_thread,
             "start_new": start_new_thread,

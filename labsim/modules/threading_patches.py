@@ -142,7 +142,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
 
     def is_ordinary(thread: Any) -> bool:
         """Whether the thread still has the attributes and methods with which the library would start it."""
-        if not thread._initialized or type(thread._started) is not started_type:
+        if not thread._initialized or type(thread._started) is not started_type or type(thread._name) is not str:
             return False
         if has_own_handle and type(handle_of(thread)) is not handle_type:
             return False
@@ -151,7 +151,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
         )
 
     def handle_of(thread: Any) -> Any:
-        return getattr(thread, "_os_thread_handle", None) or thread._handle  # the name in 3.13
+        return thread._os_thread_handle if hasattr(thread, "_os_thread_handle") else thread._handle  # as in 3.13
 
     def start(thread: Any) -> None:
         """Start the thread's activity, once."""
