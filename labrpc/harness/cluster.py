@@ -1,4 +1,4 @@
-"""What all servers and clients of a test share: the network, their numbers, and clean-up.
+"""The network, the numbering and the clean-up that all servers and clients of a test share.
 
 Clean-up kills all servers, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a

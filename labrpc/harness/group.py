@@ -58,7 +58,7 @@ class Group:
         self._cluster._note(f"start {self.numbers[i]}", "start", self.numbers[i])
 
     def crash1(self, i: int) -> None:
-        """Crash server i. What it has saved until now survives."""
+        """Crash server i. Its saved state survives."""
         cluster, number = self._cluster, self.numbers[i]
         if self._instances[i]:
             cluster._observer.crashed(number)

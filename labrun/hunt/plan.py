@@ -1,4 +1,4 @@
-"""What a hunt needs to know of a lab: the scenarios of one part, and how to run them."""
+"""The interface through which a hunt gets the scenarios of one part from its lab, and runs them."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class Pattern(NamedTuple):
 
 
 class Habits(Protocol):
-    """What a lab has learned of a solution before the first scenario, such as its timers."""
+    """The properties of a solution that a lab measures before the first scenario, such as its timers."""
 
     @property
     def summary(self) -> str:

@@ -25,7 +25,7 @@ MAX_LIKELY_FIELDS = 2
 
 
 class Action(NamedTuple):
-    """What a server did in an event. For a reply that arrives, this is the action of the handler that made it."""
+    """The action of a server in an event. For a reply that arrives, it is the action of the handler that made it."""
 
     event: j.OfServer
     owner: Owner
