@@ -58,11 +58,10 @@ class _Watchdog:
         seen: object = None
         since = 0.0
         while True:
+            self._wake.clear()
             target = self.target
             if target is None:
-                self._wake.clear()
-                if self.target is None:
-                    self._wake.wait()
+                self._wake.wait()
                 continue
             scheduler, spin = target
             del target
@@ -74,7 +73,7 @@ class _Watchdog:
                 self._stop(scheduler, spin)
                 seen = None
             del scheduler
-            time.sleep(spin / _CHECKS)
+            self._wake.wait(spin / _CHECKS)  # the next call may have a shorter limit
 
     def _frame_of(self, scheduler: Scheduler) -> FrameType | None:
         """The running frame of a world, or None if it is no longer watched. `interrupting` keeps the world open."""

@@ -716,6 +716,17 @@ def test_spinning_thread_is_stopped_and_named(program: Open, function: str, name
     sum(len("x") for _ in range(100_000))  # the exception must not reach this code
 
 
+def test_slow_import_does_not_raise_spin(program: Open) -> None:
+    source = """
+        import os
+        end = os.times().user + 0.2
+        while os.times().user < end: pass
+        def main(): return "loaded"
+    """
+    with program(source, spin=0.1) as (world, module):
+        assert world.run(module.main) == "loaded"
+
+
 def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     source = """
         def main(seconds, now):
@@ -726,7 +737,7 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     outcomes = []
     for i in range(40):
         try:
-            with program(source, spin=0.008) as (world, module):  # with a coarse clock, even loading may be a spin
+            with program(source, spin=0.008) as (world, module):
                 world.run(module.main, 0.008 + i * 0.0003, time.perf_counter)
             outcomes.append("ended")
         except Spin:
@@ -735,10 +746,14 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     assert set(outcomes) <= {"ended", "spin"}
 
 
-def test_waiting_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> None:
+def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(
         HEADER
         + dedent("""
+            import os, pdb
+            def compute(seconds):
+                end = os.times().user + seconds
+                while os.times().user < end: pass
             def work():
                 secret = 42
                 breakpoint()
@@ -755,18 +770,15 @@ def test_waiting_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> Non
         from pathlib import Path
         from labsim import World
         folder = Path(sys.argv[1])
-        with World("debugger", fresh=[folder], spin=0.1) as world:
+        with World("debugger", fresh=[folder], spin=0.5) as world:
             world.run(world.load("program", folder / "program.py").main)
             print("took", round(world.now(), 2))
     """)
     command = [sys.executable, "-c", script, str(tmp_path)]
     environment = {**os.environ, "PYTHONPATH": str(REPOSITORY)}
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    with subprocess.Popen(command, env=environment, text=True, **pipes) as process:  # type: ignore[call-overload]
-        process.stdin.write("p secret\n")
-        process.stdin.flush()
-        time.sleep(0.5)
-        output, _ = process.communicate("c\n", timeout=30)
+    typed = "p compute(0.8), secret\nc\n"
+    result = subprocess.run(command, env=environment, input=typed, text=True, capture_output=True, check=False)
+    output = result.stdout + result.stderr
     assert "> " + os.path.normcase(tmp_path / "program.py") in output
     assert "42" in output
     assert "worked\ntook 7.0" in output
