@@ -54,6 +54,27 @@ COSTLY: frozenset[Cause] = frozenset({"spin", "timeout", "memory"})
 """Causes of failures that take seconds or minutes of processor time."""
 
 
+@dataclass(frozen=True)
+class WordedFinding:
+    """A wrong step or a warning that --inspect has found. It changes no verdict, and costs no points."""
+
+    kind: str  # such as "vote changed"
+    certainty: Literal["proved", "warning"]
+    place: str  # the blamed line, such as "myraft.py:194", or ""
+    text: str
+    facts: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """A value that is equal for all findings of one mistake."""
+        return self.kind, self.place
+
+    @property
+    def headline(self) -> str:
+        label = "wrong step" if self.certainty == "proved" else "warning"
+        return f"{label} at {self.place}: {self.text}" if self.place else f"{label}: {self.text}"
+
+
 @dataclass(frozen=True, kw_only=True)
 class Record:
     """One trial of one lab test."""
@@ -91,6 +112,7 @@ class Record:
     facts: tuple[str, ...] = ()  # changes of the servers' fields that explain the failure, each with its line
     remarks: tuple[str, ...] = ()  # warnings that cost no points (--extended-rules list)
     warning_kinds: tuple[str, ...] = ()  # the kind of each of the `warnings`, such as "needless election"
+    findings: tuple[WordedFinding, ...] = ()  # of --inspect
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

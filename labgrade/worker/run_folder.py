@@ -175,6 +175,7 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
     return record.changed(
         nodeid="",  # like the lines and the journal, it is not needed here
         lines=(),
+        findings=(),
         journal=None,
         seed=plan.seed + record.trial,
         mode=plan.mode,

@@ -149,6 +149,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "help": "for graders: whether the extended rules count like the paper's other rules ('count', the default), "
         "are only listed ('list'), or are not checked ('off')",
     },
+    "--inspect": {
+        **FLAG,
+        "help": "run lab tests in virtual time, record the servers' fields, and list each wrong step with its line, "
+        "even if the test passes. This changes no verdict",
+    },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--watch": {
         "metavar": "FIELD,...",

@@ -14,7 +14,7 @@ from labrun.command_line.settings import Settings, get_settings
 from labrun.lab_files import has_references
 from labrun.trial_id import TrialId
 
-OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--paper", "--schedule")
+OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--inspect", "--paper", "--schedule")
 """The options that change how a trial runs or ends."""
 
 
@@ -24,7 +24,7 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     words += ["-m", trial.part, "--hunt", settings.hunt.word] if settings.hunt else _selecting_words(config, trial)
     words += settings.repeatable
     omitted = {"--sim", "--paper"} if settings.hunt else set()  # it implies both
-    if settings.sim_check or settings.race_share is not None:  # they imply virtual time
+    if settings.sim_check or settings.inspect or settings.race_share is not None:  # they imply virtual time
         omitted.add("--sim")
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")

@@ -41,12 +41,12 @@ if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
-BESIDE_CHECK = ("--check", *SOLUTION_OPTIONS, "--seed", "--sim", "--paper", "--race", "--isolate")  # it implies four
+BESIDE_CHECK = ("--check", *SOLUTION_OPTIONS, "--seed", "--sim", "--paper", "--race", "--isolate", "--inspect")
 
 
 @dataclass
 class Settings:
-    """The settings of a run. `sim_check`, the race detector and `hunt` imply `sim`."""
+    """The settings of a run. `sim_check`, `inspect`, the race detector and `hunt` imply `sim`."""
 
     lab: Lab  # that the run is about. Its tests may also belong to other labs
     solutions: ChosenSolutions
@@ -68,6 +68,7 @@ class Settings:
     check: float | None = None  # the seconds of --check
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
+    inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
 
     @property
     def solution(self) -> Solution:
@@ -153,7 +154,8 @@ def existing_settings(config: pytest.Config) -> Settings | None:
 def _read(config: pytest.Config) -> Settings:
     race, sim_check = bool(get_option(config, "--race")), bool(get_option(config, "--sim-check"))
     hunt = parse_amount(get_option(config, "--hunt")) if get_option(config, "--hunt") else None
-    sim = bool(get_option(config, "--sim")) or sim_check or race or hunt is not None
+    inspect = bool(get_option(config, "--inspect"))
+    sim = bool(get_option(config, "--sim")) or sim_check or inspect or race or hunt is not None
     isolate = bool(get_option(config, "--isolate"))
     which_half = bool(get_option(config, "--which-half"))
     share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
@@ -170,6 +172,8 @@ def _read(config: pytest.Config) -> Settings:
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
         (watch and isolate, "--watch cannot see the fields of servers in other processes: remove --isolate"),
+        (inspect and isolate, "--inspect cannot see the fields of servers in other processes: remove --isolate"),
+        (inspect and hunt, "--inspect looks at the lab's tests: remove --hunt"),
         (watch and not sim, "--watch records fields in virtual time only, not on real threads: add --sim"),
         (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
         (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
@@ -217,6 +221,7 @@ def _read(config: pytest.Config) -> Settings:
         hunt=hunt,
         picture=bool(get_option(config, "--picture")),
         watch=watch,
+        inspect=inspect,
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
         repeatable=solutions.words(),

@@ -33,7 +33,7 @@ from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
 from labrun.labs import lab_of_test
 from labrun.labs.record import Piece
-from labrun.record import COSTLY, LAB_WARNING, Kind, Record, cause_of, message_of
+from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import TrialId
@@ -71,6 +71,8 @@ class ItemRunner(ABC):
         self.caught_warnings: Sequence[warnings.WarningMessage] = ()
         self.recorded_warnings: dict[str, str] = {}  # by text: its kind
         self.remarks: list[str] = []
+        self.findings: tuple[WordedFinding, ...] = ()  # of --inspect
+        self.uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
         self.which_half = ""  # the result of --which-half
 
     @abstractmethod
@@ -97,7 +99,7 @@ class ItemRunner(ABC):
             causes=explanation.causes,
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
-            unchecked=tuple(map(shown, rules.unchecked)) if rules else (),
+            unchecked=(*map(shown, rules.unchecked if rules else ()), *self.uninspected),
             **(vars(figures) if figures else {}),
             elapsed=round(report.duration, 3),
             repeat=repeat_command(self.item.config, self.settings, self.node),
@@ -105,6 +107,7 @@ class ItemRunner(ABC):
             warnings=tuple(self.recorded_warnings)[:MAX_WARNINGS],
             warning_kinds=tuple(self.recorded_warnings.values())[:MAX_WARNINGS],
             remarks=tuple(self.remarks[:MAX_WARNINGS]),
+            findings=self.findings,
         )
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
@@ -251,6 +254,7 @@ class LabTestRunner(ItemRunner):
             self.execution.run(self._lab_test())
         except Exception as e:
             if not _is_debugger_exit(e):
+                self._inspect(e)
                 self._examine_failure(e)
             raise
         if rules := self.rules(failed=False):
@@ -262,6 +266,15 @@ class LabTestRunner(ItemRunner):
                 self.print_line(f"    likely cause: {cause}")
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
+        self._inspect(None)
+
+    def _inspect(self, error: Exception | None) -> None:
+        """With --inspect, keep the findings of the lab's inspections. The terminal lists them at the end of the run."""
+        if self.settings.inspect:
+            from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
+
+            self._cancel_timeout()
+            self.findings, self.uninspected = inspect_trial(self.execution, self._lab_test(), error)
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
         """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""

@@ -127,6 +127,7 @@ class Lab:
     extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
     examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
     detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
+    inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass
     narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
 
     @property

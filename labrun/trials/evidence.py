@@ -42,7 +42,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
     if run.journal is None:
         return Explanation()
     try:
-        trial = run.lab.examined_trial.load()(_evidence(run, run.journal, seen, error))
+        trial = examined_trial(run, seen, error)
         found = present(trial, run.lab.detectors.load())
     except Exception as e:
         return Explanation(causes=(shown(no_cause(e)),))
@@ -58,8 +58,16 @@ def shows(run: TrialRun, kind: str) -> bool:
     detectors = [detector for detector in run.lab.detectors.load() if detector.kind == kind]
     if run.journal is None or not detectors:
         return False
-    trial = run.lab.examined_trial.load()(_evidence(run, run.journal, (), None))
+    trial = examined_trial(run)
     return any(finding for detector in detectors for finding in detector(trial))
+
+
+def examined_trial(
+    run: TrialRun, seen: Iterable[warnings.WarningMessage] = (), error: BaseException | None = None
+) -> Any:
+    """Return the lab's model of a trial that has a journal."""
+    assert run.journal is not None
+    return run.lab.examined_trial.load()(_evidence(run, run.journal, seen, error))
 
 
 def _evidence(

@@ -40,3 +40,6 @@ DETECTORS: list[Detector[AnyTrial]] = [
     *DISTORTIONS,
     fields.last_changes,
 ]
+
+INSPECTIONS: list[Detector[AnyTrial]] = []
+"""The detectors of --inspect, which also get trials that have passed. They yield proved findings and warnings."""

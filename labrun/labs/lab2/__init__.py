@@ -58,6 +58,7 @@ LAB = Lab(
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
     examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
     detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
+    inspections=Lazy("labrun.labs.lab2.diagnoses:INSPECTIONS"),
     narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

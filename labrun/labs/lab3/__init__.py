@@ -39,6 +39,7 @@ LAB = Lab(
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
     examined_trial=Lazy("labrun.labs.lab3.service_index:ServiceTrial"),
     detectors=Lazy("labrun.labs.lab3.diagnoses:DETECTORS"),
+    inspections=Lazy("labrun.labs.lab3.diagnoses:INSPECTIONS"),
     narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",

@@ -102,3 +102,6 @@ DETECTORS: list[Detector[TrialIndex]] = [
     traffic.flood,
     interface.unknown_names,
 ]
+
+INSPECTIONS: list[Detector[TrialIndex]] = [*general.INSPECTIONS]
+"""The detectors of --inspect, which also get trials that have passed."""

@@ -69,3 +69,6 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *of_service(operations.failed_operation),
     progress.stalled_stage,
 ]
+
+INSPECTIONS: list[Detector[ServiceTrial]] = [*general.INSPECTIONS]
+"""The detectors of --inspect, which also get trials that have passed."""

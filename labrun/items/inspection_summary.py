@@ -1,0 +1,26 @@
+"""The findings of --inspect at the end of a run: each mistake once, with its facts and a command that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from labrun.record import Record, WordedFinding
+
+
+def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Record]]:
+    """Return the first finding of each kind and line, with its trial. Wrong steps come before warnings."""
+    first: dict[object, tuple[WordedFinding, Record]] = {}
+    for record in records:
+        for finding in record.findings:
+            first.setdefault(finding.key, (finding, record))
+    return sorted(first.values(), key=lambda pair: pair[0].certainty != "proved")
+
+
+def inspection_lines(records: Iterable[Record]) -> Iterator[str]:
+    found = distinct_findings(records)
+    if not found:
+        yield "no wrong step and no warning"
+    for finding, record in found:
+        yield finding.headline
+        yield from (f"  {fact}" for fact in finding.facts)
+        yield f"  repeat with: {record.repeat}"

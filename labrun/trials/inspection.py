@@ -1,0 +1,70 @@
+"""--inspect: run a lab's inspections on a trial, even if it has passed.
+
+A mistake may take hundreds of trials to fail a test, but its wrong step is in the recording of the first one.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from labrpc.harness.wording import shown
+from labrun.record import WordedFinding
+from labrun.trials.evidence import examined_trial, has_facts
+from labrun.trials.trial_run import LabTest, TrialRun
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.fact import as_lines
+from labwatch.findings.finding import Finding
+from labwatch.findings.locate import locate
+from labwatch.findings.present import word
+
+MAX_FINDINGS = 20  # of a trial
+
+
+class Inspection(NamedTuple):
+    """The result of inspecting a trial."""
+
+    findings: tuple[WordedFinding, ...] = ()  # the first one of each kind and line
+    unchecked: tuple[str, ...] = ()  # why findings may be missing
+
+
+def inspect_trial(run: TrialRun, test: LabTest, error: Exception | None = None) -> Inspection:
+    """Record a finished trial in virtual time, and run its lab's inspections. `error` is what the test raised."""
+    if run.trial is None or not has_facts(error):
+        return Inspection()
+    run.record_changes(test, error)
+    if obstacle := _obstacle(run):
+        return Inspection(unchecked=(_not_checked(obstacle),))
+    found: dict[object, WordedFinding] = {}
+    unchecked: tuple[str, ...] = ()
+    try:
+        trial = examined_trial(run, error=error)
+        for finding in (finding for detector in run.lab.inspections.load() for finding in detector(trial)):
+            key = finding.kind, finding.blamed
+            if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
+                found[key] = _worded(finding, trial)
+    except Exception as e:
+        unchecked = (_not_checked(f"of an internal error; please report it: {e!r}"),)
+    return Inspection(tuple(found.values()), unchecked)
+
+
+def _obstacle(run: TrialRun) -> str:
+    """Return why a trial that was repeated cannot be inspected, or ""."""
+    if run.recording is None or run.journal is None:
+        return "a repetition of the trial ended differently; --sim-check finds out why"
+    if run.recording.error:
+        return f"of an internal error; please report it: {run.recording.error!r}"
+    return "the trial had too many messages to keep" if run.journal.dropped else ""
+
+
+def _not_checked(reason: str) -> str:
+    return shown(f"not checked: the servers' steps, because {reason}")
+
+
+def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
+    return WordedFinding(
+        finding.kind,
+        "proved" if finding.certainty == "proved" else "warning",
+        shown(str(finding.blamed or "")),
+        shown(word(finding, trial)),
+        tuple(map(shown, as_lines(locate(finding, trial)))),
+    )
