@@ -46,7 +46,7 @@ LAB = Lab(
     ),
     pieces=(RAFT,),
     pages=(
-        *("assignment.md", "students.md", "check.md", "from-go.md"),
+        *("assignment.md", "students.md", "debugging.md", "check.md", "from-go.md"),
         *("virtual-time.md", "races.md", "rules.md", "hunting.md"),
     ),
     package="raft",
