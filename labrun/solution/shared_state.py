@@ -15,6 +15,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from labrpc.harness.source_files import name_of, read_source
 from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
 
@@ -38,10 +39,7 @@ def shared(solution: Solution, *, only_used: bool = False) -> list[str]:
     """Lines such as "raft.py:7: the global votes, changed in Raft.RequestVote (line 80)", at most five."""
     found: list[str] = []
     for file in solution.likely_files():
-        try:
-            module = ast.parse(file.read_bytes())
-        except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
-            continue  # it has failed to load, and said so
+        module = read_source(str(file)).tree
         variables = [v for v in sorted(_in_module(module).values()) if v.is_used or not only_used]
         found += [f"{shown(file.name)}:{v.line}: {v.description}" for v in variables]
     return found[:MOST]
@@ -57,18 +55,22 @@ def _in_module(module: ast.Module) -> dict[str, _Shared]:
     changes = [(change, where) for function, where in functions for change in _changes(function, where)]
     # A server that sets an attribute of `self` has its own from then on.
     own = {change.name for change, _ in changes if change.of_server and change.sets}
-    read = {name for function, _ in functions if not OUTPUT.search(function.name) for name in _reads(function)}
     changed_in_place = {_last_name(change.name) for change, _ in changes if not change.sets}
     found: dict[str, _Shared] = {}
     for function, where in functions:
         found |= _defaults(function, where, changed_in_place)
     for (name, line, sets, of_server), where in changes:
-        if name in values and not (of_server and name in own) and (sets or _is_mutable(values[name])):
+        is_new = name in values and name not in found
+        if is_new and not (of_server and name in own) and (sets or _is_mutable(values[name])):
             is_global = "." not in name
             what = f"the global {name}, changed" if is_global else f"{name}, {'set' if sets else 'changed'}"
             description = f"{what} in {where} (line {line})"
-            found.setdefault(name, _Shared(values[name].lineno, description, _last_name(name) in read))
+            found[name] = _Shared(values[name].lineno, description, _is_read(name, functions))
     return found
+
+
+def _is_read(name: str, functions: list[tuple[Function, str]]) -> bool:
+    return any(_last_name(name) in _reads(function) for function, _ in functions if not OUTPUT.search(function.name))
 
 
 def _functions(node: ast.AST, prefix: str) -> Iterator[tuple[Function, str]]:
@@ -115,7 +117,7 @@ def _changes(function: Function, where: str) -> Iterator[_Change]:
 def _reads(node: ast.AST) -> Iterator[str]:
     """The variables and attributes that code reads, except to change them or to print them."""
     match node:
-        case ast.Call(function) | ast.If(_, [ast.Expr(ast.Call(function))], []) if OUTPUT.search(_name_of(function)):
+        case ast.Call(function) | ast.If(_, [ast.Expr(ast.Call(function))], []) if OUTPUT.search(name_of(function)):
             return  # print(x), or if x: print()
         case ast.JoinedStr():
             return
@@ -124,21 +126,16 @@ def _reads(node: ast.AST) -> Iterator[str]:
         case ast.Subscript(_, index, ast.Store() | ast.Del()):  # x[0] = 1
             children = [index]
         case ast.Assign([target], value):  # x[0] = x.get(0, 0) + 1
-            changed = _name_of(target.value if isinstance(target, ast.Subscript) else target)
+            changed = name_of(target.value if isinstance(target, ast.Subscript) else target)
             is_update = not isinstance(value, (ast.Name, ast.Attribute))
             yield from (name for name in _reads(value) if not (is_update and name == changed))
             children = [target]
         case _:
             if isinstance(node, (ast.Name, ast.Attribute)) and isinstance(node.ctx, ast.Load):
-                yield _name_of(node)
+                yield name_of(node)
             children = list(ast.iter_child_nodes(node))
     for child in children:
         yield from _reads(child)
-
-
-def _name_of(node: ast.expr) -> str:
-    """The name of a variable or an attribute; "" for other expressions."""
-    return node.id if isinstance(node, ast.Name) else getattr(node, "attr", "")
 
 
 def _last_name(name: str) -> str:
@@ -151,7 +148,7 @@ def _is_changed_in_place(argument: str, function: Function, changed_in_place: se
     for node in ast.walk(function):
         match node:
             case ast.Assign([target], ast.Name(name)) | ast.AnnAssign(target, _, ast.Name(name)) if name == argument:
-                names.add(_name_of(target))
+                names.add(name_of(target))
             case ast.Subscript(ast.Name(name), ctx=ast.Store() | ast.Del()) if name == argument:
                 return True
             case ast.Call(ast.Attribute(ast.Name(name), method)) if name == argument and method in CHANGING:
@@ -189,7 +186,7 @@ def _assigned(body: list[ast.stmt], prefix: str) -> dict[str, ast.expr]:
 
 def _is_mutable(value: ast.expr) -> bool:
     if isinstance(value, ast.Call):
-        return _name_of(value.func) in MAKERS
+        return name_of(value.func) in MAKERS
     if isinstance(value, ast.BinOp):  # [0] * 7
         return _is_mutable(value.left) or _is_mutable(value.right)
     return isinstance(value, (ast.List, ast.Dict, ast.Set, ast.ListComp, ast.DictComp, ast.SetComp))

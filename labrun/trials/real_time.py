@@ -21,7 +21,7 @@ from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
-from labrun.watchers.integrity import Snapshot, check_unchanged
+from labrun.watchers.integrity import Snapshot, refuse_changes
 from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.solution_logging import own_logging
@@ -58,14 +58,14 @@ class RealTrial(TrialRun):
         ):
             try:
                 self._watchdog.run(lambda: function(self.make_config))
-                check_unchanged(harness)
             finally:
-                harness.restore()
+                changed = harness.restore()
                 self.findings.locked_call = self._calls.found
                 self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
                 self.findings.busy_loop = self._sampler.found if self._sampler else None
                 if self.findings.busy_loop:
                     self.findings.standstills = ()  # the solution itself has kept the machine busy
+            refuse_changes(changed)
 
     def _is_solution_file(self, path: str) -> bool:
         return Path(path) != self.file and self.solutions.owns(path)

@@ -47,7 +47,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import WorldTrial, no_output
 from labrun.watchers.busy_loops import loop_around
 from labrun.watchers.hang_watchdog import PATIENCE, calls_into, hanging_call
-from labrun.watchers.integrity import Snapshot, check_unchanged
+from labrun.watchers.integrity import Snapshot, refuse_changes
 from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.refused_calls import exit_refused, replaced
@@ -198,9 +198,9 @@ class VirtualTrial(WorldTrial):
                 context.callback(world.import_module("labgob.packing").block_cache.clear)
                 try:
                     world.run(self._load_test(world, test), make_config)
-                    check_unchanged(harness)
                 finally:
-                    harness.restore()  # later worlds use some of the same modules
+                    changed = harness.restore()  # later worlds use some of the same modules
+                refuse_changes(changed)
         except Endless:
             threads = describe_hang(MAIN_THREAD, self._threads)
             raise LabFailure("test took longer than 120 seconds", threads, kind="no progress") from None

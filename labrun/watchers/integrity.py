@@ -7,7 +7,7 @@ every assignment to them, but it does not protect against code that also changes
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from types import FunctionType, ModuleType
 from typing import Any
 
@@ -36,26 +36,21 @@ class Snapshot:
                     if now.get(name) is not value and _is_protected(name, value):
                         yield owner, name, value
 
-    def changed(self) -> list[str]:
-        """The full names of changed objects, such as "raft.config.Config.checkOneLeader"."""
-        altered = [
-            (owner, name, f)
-            for owner, name, f, code, defaults in self._functions
-            if f.__code__ is not code or f.__defaults__ is not defaults
-        ]
-        return [f"{_name(owner)}.{name}" for owner, name, _ in (*self._replaced(), *altered)]
-
-    def restore(self) -> None:
+    def restore(self) -> list[str]:
+        """Undo all changes. Return the full names of what had changed, such as "raft.config.Config.checkOneLeader"."""
+        changed = []
         for owner, name, value in list(self._replaced()):
             setattr(owner, name, value)
-        for _, _, function, code, defaults in self._functions:
-            if function.__code__ is not code or function.__defaults__ is not defaults:  # an assignment slows its calls
+            changed.append(f"{_name(owner)}.{name}")
+        for owner, name, function, code, defaults in self._functions:
+            if function.__code__ is not code or function.__defaults__ is not defaults:
                 function.__code__, function.__defaults__ = code, defaults
+                changed.append(f"{_name(owner)}.{name}")
+        return changed
 
 
-def check_unchanged(harness: Snapshot) -> None:
-    """Raise LabFailure if the harness has changed since the snapshot."""
-    changed = harness.changed()
+def refuse_changes(changed: Sequence[str]) -> None:
+    """Raise LabFailure if `Snapshot.restore` has found changes."""
     if changed:
         raise LabFailure(
             f"the solution changed {', '.join(changed[:3])}", "it is judged by the harness as it was", cause="changed"

@@ -194,7 +194,11 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
         finally:
             thread._delete()
 
-    Thread.start = start
+    def delete(thread: Any) -> None:
+        """Forget a thread that ends. No lock is needed, because this has no scheduling point."""
+        del threading._active[s.current.number]
+
+    Thread.start, Thread._delete = start, delete
     Thread.__init__ = _with_globals(Thread.__init__, Event=started_type)
 
 

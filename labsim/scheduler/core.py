@@ -572,8 +572,7 @@ class Scheduler:
         self._watched = watched | {self.main: patience}
         for thread, its_patience in self._watched.items():
             frame = sys._getframe(1) if thread is self.current else thread.frame  # not this frame: it has `frame`
-            its_patience.look(frame, self.now() / SECOND)
-            call = its_patience.look(frame, now / SECOND)
+            call = its_patience.look(frame, self.now() / SECOND, now / SECOND)
             if call is not None:
                 limit = f"{patience.seconds:g} s of virtual time"
                 stuck = Stuck(f"{call.f_code.co_qualname} has not returned for {limit}. The threads:")

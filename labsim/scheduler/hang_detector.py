@@ -29,8 +29,11 @@ class Patience:
     def for_another_thread(self) -> Patience:
         return Patience(self.seconds, self._is_call)
 
-    def look(self, frame: FrameType | None, now: float) -> FrameType | None:
-        """Return the frame of a call that has not returned for `seconds`, or None, given a thread's innermost frame."""
+    def look(self, frame: FrameType | None, now: float, until: float | None = None) -> FrameType | None:
+        """Return the frame of a call that has not returned for `seconds`, or None, given a thread's innermost frame.
+
+        If the thread cannot run before `until`, the time up to then counts, too.
+        """
         call = None
         while frame is not None:
             if self._is_call(frame):
@@ -38,5 +41,4 @@ class Patience:
             frame = frame.f_back
         if call is None or call is not self.call:
             self.call, self._since = call, now
-            return None
-        return call if now - self._since >= self.seconds else None
+        return call if (until or now) - self._since >= self.seconds else None
