@@ -5,10 +5,13 @@ threads or in virtual time (`trials`), or with isolated servers (`isolated`). It
 pytest's report. The terminal and `report` show all records of a run.
 """
 
-from labrun import moved_modules  # noqa: F401 - the old paths of moved modules
+import sys
+
+from labrun import moved_modules
 from labrun.lab_files import HOME, LAB, PACKAGES, TESTS
 from labrun.solution import package_names
 
 __all__ = ["HOME", "LAB", "PACKAGES", "TESTS"]
 
+sys.meta_path.append(moved_modules.Finder())
 package_names.claim()

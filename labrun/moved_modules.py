@@ -3,14 +3,15 @@
 An old path gives the same module object as the new one, unless the module was split. Python asks this finder last, so a
 student's own file with an old name, such as `raft/delays.py`, comes first. A module that became a package of the same
 name exports its names itself, and labrun.released_names has single names that have left their modules.
+
+The finders of other packages execute this file while they hold Python's import lock. So it must import only modules
+that are loaded already.
 """
 
-from __future__ import annotations
-
 import importlib
-import sys
-from importlib.machinery import ModuleSpec
-from types import ModuleType
+import os
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from types import CodeType, ModuleType
 
 MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "raft.check_events": "labrpc.harness.check_events",
@@ -216,26 +217,46 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
 """The new path for each old one, or the modules into which it was split."""
 
 
-class _Finder:
-    """Finds and loads a module under its old path."""
+class Finder:
+    """Finds and loads a module under its old path.
+
+    Another thread may use a module as soon as it is in `sys.modules`. So `create_module` returns the finished module.
+    """
+
+    def __init__(self) -> None:
+        self._own_specs: dict[ModuleType, ModuleSpec | None] = {}
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if name not in MOVED_MODULES:
             return None
         is_package = any(old.startswith(f"{name}.") for old in MOVED_MODULES)
-        return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
+        spec = ModuleSpec(name, self, origin=_file_of(name), is_package=is_package)  # type: ignore[arg-type]
+        spec.has_location = True
+        return spec
 
-    def create_module(self, spec: ModuleSpec) -> None:
-        return None
-
-    def exec_module(self, module: ModuleType) -> None:
-        new = MOVED_MODULES[module.__name__]
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        new = MOVED_MODULES[spec.name]
         if isinstance(new, str):
-            sys.modules[module.__name__] = importlib.import_module(new)
-            return
+            module = importlib.import_module(new)
+            self._own_specs.setdefault(module, module.__spec__)
+            return module
+        module = ModuleType(spec.name)
         for part in map(importlib.import_module, reversed(new)):
             vars(module).update({name: value for name, value in vars(part).items() if not name.startswith("__")})
+        return module
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Give the module its own spec back, which Python has replaced by the old path's."""
+        module.__spec__ = self._own_specs.get(module, module.__spec__)
+
+    def get_code(self, name: str) -> CodeType | None:
+        """Return the code that `python -m` runs."""
+        return SourceFileLoader(name, _file_of(name)).get_code(name)
 
 
-FINDER = _Finder()
-sys.meta_path.append(FINDER)
+def _file_of(old: str) -> str:
+    """Return the file of the module that has replaced an old one, or of the first of its parts."""
+    new = MOVED_MODULES[old]
+    home = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+    path = os.path.join(home, *(new if isinstance(new, str) else new[0]).split("."))
+    return os.path.join(path, "__init__.py") if os.path.isdir(path) else f"{path}.py"

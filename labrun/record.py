@@ -230,5 +230,7 @@ def facts_of(e: BaseException) -> str:
         return type(e).__name__
 
 
-if not TYPE_CHECKING:  # mypy would accept any name
+if TYPE_CHECKING:  # with __getattr__, mypy would accept any name
+    from labrun.released_names import NodeId as NodeId
+else:
     __getattr__ = released_names.lookup(__name__)

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import pkgutil
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from labrun.home import TESTS
 from labrun.labs import lab2, lab3
+from labrun.trial_id import TrialId
 
 MOVED = {
     "labgrade.HOME": "labrun:HOME",
@@ -23,10 +25,16 @@ MOVED = {
     "labrun.command_line.settings.ALL_PARTS": "labrun.released_names:ALL_PARTS",
     "labrun.command_line.settings.PARTS": "labrun.released_names:PARTS",
     "labrun.command_line.settings.SERVICE_PARTS": "labrun.released_names:SERVICE_PARTS",
+    "labrun.record.FACTS": "labrun.record:MAX_FACTS",
     "labrun.record.NodeId": "labrun.released_names:NodeId",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
+    "labrun.record.grouped": "labrun.trials_table:grouped",
+    "labrun.record.shown_seeds": "labrun.released_names:shown_seeds",
+    "labrun.record.table": "labrun.trials_table:table",
+    "labrun.record.trials_table": "labrun.trials_table:trials_table",
+    "labrun.report.COLUMN": "labrun.items.trial_report:COLUMN_WIDTH",
     "labrun.report.write_picture": "labrun.released_names:write_picture",
-    "labrun.command_line.settings.repeat_command": "labrun.command_line.repeat_command:repeat_command",
+    "labrun.command_line.settings.repeat_command": "labrun.released_names:repeat_command",
 }
 """Released names, and where they are now."""
 
@@ -58,6 +66,18 @@ class NodeId(NamedTuple):
         """Return None for the node id of any other test."""
         found = re.fullmatch(r"[^:]*::(\w+::)*(?P<test>Test\w*?(?P<part>2[A-D]|3[AB])?)(\[trial(?P<k>\d+)\])?", nodeid)
         return cls(found["test"], found["part"] or "", int(found["k"] or 0)) if found else None
+
+
+def repeat_command(config: Any, settings: Any, node: NodeId, file: Path = TESTS) -> str:
+    """Return the command that repeats one trial of a test in `file`."""
+    test, part, number = node
+    trial = TrialId(test=test, trial=number, file=str(file), function=test, part=part, is_marked=bool(part))
+    return str(pkgutil.resolve_name("labrun.command_line.repeat_command:repeat_command")(config, settings, trial))
+
+
+def shown_seeds(seeds: Iterable[int]) -> str:
+    """List seeds without the word "seeds"."""
+    return str(pkgutil.resolve_name("labrpc.harness.wording:shown_seeds")(seeds)).partition(" ")[2]
 
 
 def write_picture(folder: Path, journal: Any, record: Any, about: dict[str, Any], *, whole: bool) -> Any:

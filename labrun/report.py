@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from labrpc.harness.wording import cut
+from labrpc.harness.wording import cut as cut  # a released name of this module
 from labrun import released_names
 from labrun.record import SCHEMA, Kind, Record, to_line
 from labrun.version import digest_of, lab_version
@@ -109,5 +109,7 @@ class Report:
         return name
 
 
-if not TYPE_CHECKING:  # mypy would accept any name
+if TYPE_CHECKING:  # with __getattr__, mypy would accept any name
+    from labrun.released_names import write_picture as write_picture
+else:
     __getattr__ = released_names.lookup(__name__)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 
-from labrpc.harness.wording import counted, shown_seeds
+from labrpc.harness.wording import counted as counted  # a released name of this module
+from labrpc.harness.wording import shown_seeds as shown_seeds  # a released name of this module
 from labrun.record import Kind, Record, without_numbers
 from labrun.tally import Tally
 

@@ -1,17 +1,26 @@
 """Let the old paths of labsim's modules work in a program that has not imported labrun, which has their table."""
 
-import importlib
+import os
 import sys
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from types import ModuleType
+
+_TABLE = os.path.abspath(os.path.join(__file__, "..", "..", "labrun", "moved_modules.py"))
 
 
 class _Finder:
-    """Imports the table only when a module has no file, so other programs never load labrun."""
+    """Reads the table only when a module has no file, so other programs never load labrun.
+
+    A finder holds Python's import lock, so importing labrun here could deadlock with another thread that imports it.
+    """
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if not name.startswith("labsim."):
             return None
-        spec: ModuleSpec | None = importlib.import_module("labrun.moved_modules").FINDER.find_spec(name)
+        table = ModuleType("moved_modules")
+        table.__file__ = _TABLE
+        SourceFileLoader(table.__name__, _TABLE).exec_module(table)
+        spec: ModuleSpec | None = table.Finder().find_spec(name)
         return spec
 
 

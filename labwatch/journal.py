@@ -97,6 +97,8 @@ MAX_LENGTH = 200  # characters of a string and elements of a list in a message
 
 UNKNOWN_END = (-1, 0, -1)  # the sender, the incarnation and the receiver of an unknown client end
 
+MOST_BYTES, LONGEST, CUT, NOBODYS = MAX_BYTES, MAX_TEXT, MAX_LENGTH, UNKNOWN_END  # the names of an earlier release
+
 
 class Event(msgspec.Struct, gc=False):
     """`number` counts from 1, `time` is in seconds since the trial began."""

@@ -23,6 +23,7 @@ import functools
 import threading
 import time
 from collections.abc import Callable
+from types import FrameType
 from typing import Any, Self, cast
 
 import labrpc
@@ -35,9 +36,10 @@ from labrpc.harness.instance import Instance, Proxy
 from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
+from labrpc.harness.supervisor import LONG_PAUSE
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
-from labrpc.harness.wording import counted, short_repr
+from labrpc.harness.wording import MAX_TEXT, counted, short_repr
 from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
 from raft._harness.observed_raft import ObservedRaft, check_methods
@@ -46,8 +48,8 @@ from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft
 
 __all__ = [
-    "KILL_PATIENCE", "LEAK_LIMIT", "LEAK_PATIENCE", "TIME_LIMIT", "ApplyMsg", "Config", "Figures", "LabFailure",
-    "LeakWarning", "Observer", "RaftElectionTimeout", "SnapShotInterval", "Trial", "check_methods",
+    "KILL_PATIENCE", "LEAK_LIMIT", "LEAK_PATIENCE", "LONG_PAUSE", "TIME_LIMIT", "ApplyMsg", "Config", "Figures",
+    "LabFailure", "LeakWarning", "Observer", "RaftElectionTimeout", "SnapShotInterval", "Trial", "check_methods",
 ]  # fmt: skip
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -91,6 +93,12 @@ class Trial(shared.Trial):
     def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
         """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
         return Config(self, n, unreliable, snapshot)
+
+    def service(self, rf: Raft) -> labrpc.Service:  # with the released name of its parameter, as in `crash`
+        return super().service(rf)
+
+    def crash(self, rf: Raft) -> bool:
+        return super().crash(rf)
 
 
 class Config(shared.Config):
@@ -352,3 +360,13 @@ class Config(shared.Config):
     def LogSize(self) -> int:
         """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""
         return max(saved.RaftStateSize() for saved in self._saved if saved)
+
+
+# --- names of earlier releases ---
+
+MAX_NOTE = MAX_TEXT
+
+
+def serves_killed_raft(frame: FrameType) -> bool:
+    """Whether a frame is the service of a Raft that the harness has killed."""
+    return frame.f_code is Services.run.__code__ and frame.f_locals["rf"]._proxied_instance.is_killed

@@ -1,16 +1,17 @@
-"""Names, options, commands and columns of the released versions, which every later version keeps.
+"""Behaviour, options, commands and columns of the released versions, which every later version keeps.
 
-A renamed module or function needs an alias if a test here fails. Do not change an expected value: scripts, policies and
-solutions of users depend on it.
+test_public_names.py checks names and signatures. Do not change an expected value: scripts, policies and solutions of
+users depend on it.
 """
 
 from __future__ import annotations
 
 import csv
-import importlib
 import json
 import subprocess
 import sys
+import threading
+import traceback
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -21,51 +22,7 @@ from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.record import Record
 from labsim import SimulationError, World
-from raft.config import Trial
-
-NAMES = {
-    "labgob": """LabDecoder LabEncoder LabgobError LabgobWarning NewDecoder NewEncoder Register RegisterName decode
-        encode""",
-    "labrpc": """ClientEnd LabrpcError MakeNetwork MakeServer MakeService Network Observer Server Service
-        ClientEnd.Call Network.AddServer Network.Cleanup Network.Connect Network.DeleteEnd Network.DeleteServer
-        Network.Enable Network.GetCount Network.GetTotalBytes Network.GetTotalCount Network.LongDelays
-        Network.LongReordering Network.MakeEnd Network.Reliable Server.AddService Server.GetCount""",
-    "raft.api": "ApplyCh ApplyMsg MakeRaft Raft SnapshotRaft Transfer ApplyCh.put ApplyCh.offer ApplyCh.withdraw",
-    "raft.config": "Config LabFailure LeakWarning Observer RaftElectionTimeout SnapShotInterval Trial",
-    "raft.persister": """Persister Persister.Copy Persister.RaftStateSize Persister.ReadRaftState
-        Persister.ReadSnapshot Persister.SaveRaftState Persister.SaveStateAndSnapshot Persister.SnapshotSize""",
-    "raft.raft": "Make",
-    "raft.skeleton": "Make Raft.CondInstallSnapshot",
-    "labsim": "Deadlock Endless SimulationError Spin Stuck Unsupported World World.import_module World.load World.run",
-    "labsim.race": "Detector Race",
-    "labsim.scheduler": "Wakeups",
-    "labwatch.columns": "columns painted",
-    "labwatch.newer_terms": "NewerTerms",
-    "labwatch.paper": "Broken Monitor judge",
-    "labrun.settings": "repeat_command",
-    "labwatch": "Journal Monitor Journal.events Journal.lines Journal.write",
-    "labrun": "HOME LAB TESTS",
-    "labrun.plugin": "make_config",
-    "labrun.record": "Record from_line repeat_lines",
-    "labrun.report": "RECORDS Report write_picture",
-    "labrun.scoring": "Counted Scoring Scoring.share",
-    "labgrade": "HOME report solution",
-    "labgrade.autograder": "main make_zip",
-    "labgrade.cluster": "Cluster",
-    "labgrade.handout": "handout",
-    "labgrade.plugin": "",
-    "labgrade.sandbox": "Limits Sandbox choose",
-}
-
-
-@pytest.mark.parametrize("module", NAMES)
-def test_documented_names_can_be_imported(module: str) -> None:
-    importlib.import_module(module)
-    for name in NAMES[module].split():
-        found: object = importlib.import_module(module)
-        for part in name.split("."):
-            assert hasattr(found, part), f"{module}.{name}"
-            found = getattr(found, part)
+from raft.config import Trial, serves_killed_raft
 
 
 def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
@@ -86,6 +43,42 @@ def test_trial_lets_its_caller_make_the_network_and_wrap_each_raft() -> None:
     with trial.make_config(1) as cfg:
         assert networks == [cfg.net]
         assert cfg.rafts[0].GetState() == (7, True)
+
+
+def test_frame_of_a_service_says_whether_its_raft_is_killed() -> None:
+    frames, has_frame = [], threading.Event()
+
+    class Message:  # the service reads it in its own thread
+        SnapshotValid = False
+
+        @property
+        def CommandValid(self):
+            frames.extend(frame for frame, _ in traceback.walk_stack(None))
+            has_frame.set()
+            return False
+
+    def make(peers, me, persister, applyCh):
+        threading.Thread(target=applyCh.put, args=(Message(),)).start()
+        return raft.skeleton.Make(peers, me, persister, applyCh)
+
+    with Trial(make, "1", print).make_config(1) as cfg:
+        has_frame.wait()
+        assert not any(map(serves_killed_raft, frames))
+        cfg.crash1(0)
+        assert {frame.f_code.co_qualname for frame in frames if serves_killed_raft(frame)} == {"Services.run"}
+
+
+def test_repeat_command_takes_a_node_id(lab: Lab) -> None:
+    test = """
+def test_repeat(request):
+    from labrun.record import NodeId
+    from labrun.settings import get_settings, repeat_command
+
+    node = NodeId.parse("tests/test_2a.py::TestReElection2A[trial2]")
+    command = repeat_command(request.config, get_settings(request.config), node)
+    assert command.startswith("pytest -m 2A -k TestReElection2A ") and command.endswith(" --sim --seed 7")
+"""
+    lab.run_quick("--sim", "--seed=5", "-k", "test_repeat", source=QUICK_TEST + test).assert_outcomes(passed=1)
 
 
 def test_launcher_uses_the_callers_way_to_start_fork_servers(lab: Lab) -> None:
