@@ -16,6 +16,8 @@ MAX_NUMBERS_APART = 20  # between two files of one attempt; Canvas numbers the f
 AFTER_STUDENT = re.compile(r"(?P<late>_LATE)?_(?P<id>[1-9]\d*)_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
 # "LATE_anon_Ab3xY_67890_raft.zip", if the assignment is graded anonymously.
 ANONYMOUS = re.compile(r"(?P<late>LATE_)?(?P<id>anon_[A-Za-z0-9]{5})_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
+# Canvas makes a file's name unique with -1 to -7, and after that with a UUID (app/models/attachment.rb).
+UNIQUE_ENDING = re.compile(r"-(\d+|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})(?=(\.\w+)*$)")
 ASSIGNMENT_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
 COLUMNS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
 
@@ -50,8 +52,7 @@ class Canvas(Platform):
         return ExportName(student, found["id"], bool(found["late"]), found["file"], self, int(found["upload"]))
 
     def own_name(self, file: str) -> str:
-        """Canvas renames a student's second raft.py to raft-1.py, which this undoes."""
-        return re.sub(r"-\d+(?=(\.\w+)*$)", "", file)
+        return UNIQUE_ENDING.sub("", file)
 
     def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
         are_two_attempts = (

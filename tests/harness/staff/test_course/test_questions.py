@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.students.no_group import means_no_group
+from labgrade.submissions.submission import look, take
 from staff.support.small_course import FAILS, PASSES, SmallCourse
 from staff.support.small_course import course as course
 
@@ -121,6 +122,18 @@ def test_file_that_fits_two_real_groups_goes_to_the_one_that_the_staff_names(cou
         assert "questions" not in printed
         assert course.upload(key=1) == {"20101": "100", "20102": "100", "12": "0"}
     assert "questions" not in course.run("assign", "out", "team_12_20101", "Ben Eng")  # the reading stays decided
+
+
+@pytest.mark.parametrize(
+    "ending", ["7", "3b241101-e2bb-4255-8caf-4136c566a962", "12345678-1234-4234-8234-123456789012"]
+)
+def test_modules_get_their_names_back_after_many_uploads(course: SmallCourse, ending: str) -> None:
+    course.write(f"in/bosada_20101_880001_raft-{ending}.py", f"import messages\n{PASSES}")
+    course.write(f"in/bosada_20101_880002_messages-{ending}.py", "")
+    (submission,) = look(Path("in").iterdir())
+    Path("copy").mkdir()
+    take(submission, Path("copy"))
+    assert sorted(file.name for file in Path("copy").rglob("*.py")) == ["messages.py", "raft.py"]
 
 
 def test_date_in_a_name_is_no_user_of_canvas(course: SmallCourse) -> None:
