@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,11 +20,11 @@ from labwatch.messages import decoded, sent_fields
 from labwatch.source.code import Code, Variable
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, by_owner, fields_after
-from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text
+from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
 from labwatch.trial_model import Call, CallType, TrialModel
 
 MAX_STEP = 0.005  # s between two changes of a Step
-MAX_VALUES = 3  # fields that are shown with a decision
+MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
 
@@ -82,7 +83,11 @@ class StateIndex(Generic[CallType]):
 
     @functools.cached_property
     def code(self) -> Code:
-        return Code(self.source)
+        return Code(self.source, self._changed)
+
+    @functools.cached_property
+    def _changed(self) -> dict[Variable, None]:
+        return dict.fromkeys(change.variable for change in self.recording.changes)
 
     @functools.cached_property
     def steps(self) -> list[Step[CallType]]:
@@ -137,13 +142,14 @@ class StateIndex(Generic[CallType]):
                 value = value.fields.get(name, ABSENT)
         return value if variable else ABSENT
 
-    def describe_values(self, owner: Owner, variables: Iterable[Variable], position: int) -> list[str]:
+    def describe_values(self, owner: Owner, variables: Sequence[Variable], position: int) -> list[str]:
         """Describe the variables that hold data, each as `name = value`. Those that have changed come first."""
+        server = Object("", self.fields(owner, position))
+        changed = [change for change in self.changes_before(owner, variables, position) if not is_constant(change)]
         found = {}
-        for change in sorted(self.changes_before(owner, variables, position), key=is_constant):
-            name = change.variable[: _attributes_in_a_row(change)]
-            value = self.value(owner, name, position)
-            if not is_opaque(value):
+        for variable in sorted(variables, key=lambda each: not any(concerns(change, each) for change in changed)):
+            name = variable if variable in self._changed else variable[: _attributes_in_a_row(server, variable)]
+            if not is_opaque(value := values_at(server, name)):
                 found[name] = f"{'.'.join(name)} = {value_text(value, 40)}"
         return list(found.values())
 
@@ -204,9 +210,8 @@ class StateIndex(Generic[CallType]):
         return start if start and start.stack else None
 
     def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
-        """Describe a decision with the fields that its condition reads."""
-        variables = self.code.variables_read(decision.line)
-        values = self.describe_values(decision.owner, variables, decision.changes)[:MAX_VALUES]
+        """Describe a decision with the values that its condition has read."""
+        values = self._values_behind(decision)
         condition = self.code.condition(decision.line)
         text = (
             f"{before}{f'`{condition}`' if condition else 'the condition'} was {str(decision.outcome).lower()}{after}"
@@ -216,6 +221,15 @@ class StateIndex(Generic[CallType]):
         return Fact(
             decision.time, decision.owner, text, (self.source.outside_lambda(decision.line),), decision.changes - 0.5
         )
+
+    def _values_behind(self, decision: Decision) -> list[str]:
+        """The last operands of a condition, which have decided it, and then other fields that it depends on."""
+        texts = self.code.operands(decision.line)
+        operands = {texts[span]: value for span, value in decision.operands if span in texts and not is_opaque(value)}
+        shown = {word for text in operands for word in re.findall(r"\w+", text)}
+        others = [variable for variable in self.code.variables_read(decision.line) if variable[-1] not in shown]
+        values = [f"{text} = {value_text(value, 40)}" for text, value in operands.items()][-MAX_VALUES:]
+        return [*values, *self.describe_values(decision.owner, others, decision.changes)][:MAX_VALUES]
 
     def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
         """A decision, and then the last changes of the fields that its condition reads, the newest first."""
@@ -358,8 +372,11 @@ def is_constant(change: Change) -> bool:
     return change.is_initial and (change.owner.incarnation == 1 or is_opaque(change.new) or change.field == "me")
 
 
-def _attributes_in_a_row(change: Change) -> int:
-    return next((n for n, step in enumerate(change.path) if not isinstance(step, str)), len(change.path))
+def _attributes_in_a_row(value: Value, variable: Variable) -> int:
+    """Count the attributes of a variable up to the first list, dict or other value that is no object."""
+    if not variable or not isinstance(value, Object):
+        return 0
+    return 1 + _attributes_in_a_row(value.fields.get(variable[0], ABSENT), variable[1:])
 
 
 def _is_right_after(before: Change, change: Change) -> bool:

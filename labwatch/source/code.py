@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import pairwise
 
 from labrpc.harness.source_files import blocks_of, head_of, name_of
@@ -17,6 +17,9 @@ Variable = tuple[str, ...]
 Guard = tuple[Line, bool]
 """An `if` or a `while`, and the outcome that its condition must have."""
 
+Span = tuple[int, int, int, int]
+"""The line and column at which an expression begins, and at which it ends."""
+
 CHANGING_METHODS = {
     "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
     "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove", "reverse", "rotate", "setdefault",
@@ -24,21 +27,35 @@ CHANGING_METHODS = {
 }  # fmt: skip
 """The methods of Python's containers that change them."""
 
+READING_METHODS = {"copy", "get", "items", "keys", "values"}
+
 MAX_CONDITION = 90  # characters
 MAX_HELPERS = 2  # calls in a row that are followed to find the fields of an expression
 
 
 class Code:
-    """The fields and conditions in a source."""
+    """The fields and conditions in a source.
 
-    def __init__(self, source: Source) -> None:
+    `changed` has the variables that a recording has seen change. They tell which field `progress.next` is.
+    """
+
+    def __init__(self, source: Source, changed: Collection[Variable] = ()) -> None:
         self._source, self._lines, self._statement = source, source.lines, source.statement
+        fields = {variable[0] for variable in changed if variable}
+        self._inner = {each[-1]: each for each in changed if len(each) > 1 and each[-1] not in fields}
 
     def condition(self, line: Line) -> str:
         """The condition of the `if`, `while` or `wait_for` on a line, without `self.`; "" if the line is unknown."""
         test = _condition_of(self._statement(line))
         text = ast.unparse(test).replace("self.", "") if test else ""
         return text if len(text) <= MAX_CONDITION else f"{text[:MAX_CONDITION].rpartition(' ')[0]} ..."
+
+    def operands(self, line: Line) -> dict[Span, str]:
+        """The operands of a line's condition, without `self.`. Constants and the whole condition are left out."""
+        test = _condition_of(self._statement(line))
+        whole = test.operand if isinstance(test, ast.UnaryOp) else test
+        parts = (part for part in operands_of(test) if part is not whole) if test else ()
+        return {span_of(part): ast.unparse(part).replace("self.", "") for part in parts if not name_of(part).isupper()}
 
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
         """The local variables and helpers in a condition that stand for a comparison, each with its last such line."""
@@ -89,12 +106,12 @@ class Code:
         return not hasattr(statement, "test") and _condition_of(statement) is not None
 
     def is_setting(self, line: Line) -> bool:
-        """Whether a condition reads no argument or local variable, as `if DEBUG:` and `while True:` do.
+        """Whether a condition reads no argument or local variable, as `if DEBUG:` does.
 
         `if False:` is no setting, because a student may have forgotten to switch a needed block on again.
         """
         statement = self._statement(line)
-        if statement is None or (isinstance(statement, ast.If) and isinstance(statement.test, ast.Constant)):
+        if statement is None or isinstance(getattr(statement, "test", None), ast.Constant):
             return False
         nodes = [node for function in self._source.functions_around(statement) for node in ast.walk(function)]
         local = {node.arg for node in nodes if isinstance(node, ast.arg)}
@@ -122,7 +139,8 @@ class Code:
                         queue += [(value, depth + 1) for value in self._results(variable[-1], line)]
                 elif isinstance(node, ast.Name | ast.Attribute):
                     queue += [(value, depth) for value in self._assigned_values(node)]
-        return list(found)
+        containers = {variable[:-1] for variable in found if variable[-1] in self._inner}
+        return [variable for variable in found if variable not in containers]
 
     def variables_in_function(self, line: Line) -> list[Variable]:
         """The fields that a line's function uses itself."""
@@ -221,6 +239,10 @@ class Code:
             return ()
         functions = self._source.functions_around(node)
         parameters = functions[-1].args.args if functions else []
+        if attributes[-1] in READING_METHODS and isinstance(parent, ast.Call):
+            attributes = attributes[:-1]
+        if len(attributes) == 1 and attributes[0] in self._inner:
+            return self._inner[attributes[0]]
         return attributes if parameters and parameters[0].arg == root else ()
 
     def _assigned_values(self, name: ast.Name | ast.Attribute, end: int | None = None) -> Iterator[ast.expr]:
@@ -253,6 +275,24 @@ def _condition_of(statement: ast.stmt | None) -> ast.expr | None:
             case ast.Call(func=ast.Attribute(attr="wait_for"), args=[ast.Lambda(body=predicate), *_]):
                 return predicate
     return None
+
+
+def operands_of(test: ast.expr) -> list[ast.expr]:
+    """Return the expressions that a condition compares or combines, without literals."""
+    match test:
+        case ast.BoolOp(values=parts) | ast.Tuple(elts=parts):
+            return [operand for part in parts for operand in operands_of(part)]
+        case ast.Compare(left, _, parts):
+            return [operand for part in (left, *parts) for operand in operands_of(part)]
+        case ast.UnaryOp(operand=part):
+            return operands_of(part)
+        case ast.Constant() | ast.Starred():
+            return []
+    return [test] if hasattr(test, "lineno") else []  # the race detector adds nodes without a place
+
+
+def span_of(node: ast.expr) -> Span:
+    return node.lineno, node.col_offset, node.end_lineno or 0, node.end_col_offset or 0
 
 
 def _has_timeout(statement: ast.Expr) -> bool:

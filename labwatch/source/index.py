@@ -23,6 +23,7 @@ from labrpc.harness.source_files import SourceFile, name_of, read_source, short_
 from labwatch.messages import plainly
 from labwatch.source.lines import Line
 from labwatch.source.liveness import first_statement, live_statements, never_true_branches
+from labwatch.source.match_statements import without_match
 
 N = TypeVar("N", bound=ast.AST)
 
@@ -71,7 +72,9 @@ class Source:
 
     @functools.cached_property
     def _files(self) -> dict[str, SourceFile]:
-        return {path: read_source(path) if self.whole is self else self.whole._files[path] for path in self._paths}
+        if self.whole is self:
+            return {path: without_match(read_source(path)) for path in self._paths}
+        return {path: self.whole._files[path] for path in self._paths}
 
     @functools.cached_property
     def lines(self) -> dict[ast.AST, Line]:

@@ -6,9 +6,10 @@
     self.log.append(e)        _called(x := self.log, "append", x.append(e), x := None)
     heappush(self.due, t)     _called(x := self.due, "heappush", heappush(x, t), x := None)
     self.votes[t]             _called(x := self.votes, "__getitem__", x[t], x := None)     it may be a defaultdict
-    if late: BODY             if late: _decided(self, True); BODY
-                              else: _decided(self, False)
-    c.wait_for(lambda: done)  c.wait_for(lambda: _waited(self, done))
+    Vote(term)                _built(self, Vote(term))
+    if a < 3: BODY            if (x := []) or _read(x, span, a) < 3: _decided(self, True, x); BODY
+                              else: _decided(self, False, x)                               also for each `case`
+    c.wait_for(lambda: done)  c.wait_for(lambda: _waited(self, (x := []) or _read(x, span, done), x))
     with self.mu: BODY        with self.mu:
                                   try: BODY
                                   except Exception: _raised(); raise
@@ -23,10 +24,11 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from labrpc.harness.source_files import blocks_of, is_docstring, name_of
-from labwatch.source.code import CHANGING_METHODS
+from labwatch.source.code import CHANGING_METHODS, operands_of, span_of
+from labwatch.source.match_statements import matches_all
 
 PREFIX = "_labsim_state_"  # of all added names. labsim.race.added_names hides those with `_labsim_`
 
@@ -94,14 +96,36 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_If(self, node: ast.If | ast.While) -> ast.AST:
-        self.generic_visit(node)
         is_endless = isinstance(node, ast.While) and isinstance(node.test, ast.Constant) and node.test.value
-        if self._in_function and self._self and not is_endless:
-            for block, outcome in ((node.body, True), (node.orelse, False)):
-                block.insert(0, _at(ast.Expr(_hook("decided", _load(self._self), ast.Constant(outcome))), node))
+        if not (self._in_function and self._self) or is_endless:
+            return self.generic_visit(node)
+        operands = self._new_name()
+        node.test = _with_new_list(operands, _reading(node.test, operands))
+        self.generic_visit(node)
+        for block, outcome in ((node.body, True), (node.orelse, False)):
+            block.insert(0, self._report_outcome(node, outcome, operands))
         return node
 
     visit_While = visit_If
+
+    def visit_Match(self, node: ast.Match) -> ast.AST:
+        """Report the cases as the branches of an `if` (labwatch.source.match_statements)."""
+        if not (self._in_function and self._self):
+            return self.generic_visit(node)
+        operands = self._new_name()
+        node.subject = _with_new_list(operands, _reading(node.subject, operands))
+        for case in node.cases:
+            case.guard = case.guard and _reading(case.guard, operands)
+        self.generic_visit(node)
+        if not _always_matches(node.cases[-1]):
+            node.cases.append(ast.match_case(ast.MatchAs(), None, []))
+        for n, case in enumerate(node.cases):
+            tested = node.cases[: n if _always_matches(case) else n + 1]
+            case.body[:0] = [self._report_outcome(each.pattern, each is case, operands) for each in tested]
+        return node
+
+    def _report_outcome(self, place: ast.stmt | ast.pattern, outcome: bool, operands: str) -> ast.stmt:
+        return _at(ast.Expr(_hook("decided", _load(self._self), ast.Constant(outcome), _load(operands))), place)
 
     def visit_With(self, node: ast.With | ast.Try) -> ast.AST:
         """Report an exception before the block releases its lock, and other threads change the fields."""
@@ -151,12 +175,14 @@ class _Instrumenter(ast.NodeTransformer):
         return _reporting_call(node, name, container, LOOKUP)
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        self.generic_visit(node)
         if not self._in_function:
-            return node
-        called = node.func.attr if isinstance(node.func, ast.Attribute) else getattr(node.func, "id", "")
+            return self.generic_visit(node)
+        called = name_of(node.func)
         if called == "wait_for" and node.args and isinstance(node.args[0], ast.Lambda):
             self._report_predicate(node.args[0])
+        self.generic_visit(node)
+        if called.lstrip("_")[:1].isupper() and self._self:  # perhaps a class
+            return _at(_hook("built", _load(self._self), node), node)
         name = self._new_name()
         if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS and self._is_super(node.func.value):
             changed: ast.expr = _load(self._self)
@@ -177,7 +203,9 @@ class _Instrumenter(ast.NodeTransformer):
 
     def _report_predicate(self, predicate: ast.Lambda) -> None:
         if any(isinstance(name, ast.Name) and name.id == self._self for name in ast.walk(predicate.body)):
-            predicate.body = _at(_hook("waited", _load(self._self), predicate.body), predicate)
+            operands = self._new_name()
+            test = _with_new_list(operands, _reading(predicate.body, operands))
+            predicate.body = _at(_hook("waited", _load(self._self), test, _load(operands)), predicate)
 
     def _new_name(self) -> str:
         self._names += 1
@@ -190,6 +218,31 @@ def _single_targets(targets: list[ast.expr]) -> Iterator[ast.expr]:
             yield from _single_targets(target.elts)
         else:
             yield target.value if isinstance(target, ast.Starred) else target
+
+
+def _always_matches(case: ast.match_case) -> bool:
+    return matches_all(case.pattern) and case.guard is None
+
+
+def _reading(test: ast.expr, name: str) -> ast.expr:
+    """Let a condition report the values of its operands to the list with a name."""
+    operands = operands_of(test)
+
+    class Reader(ast.NodeTransformer):
+        def visit(self, node: ast.AST) -> ast.AST:
+            if isinstance(node, ast.expr) and node in operands:
+                return _at(
+                    _hook("read", _load(name), ast.Tuple([ast.Constant(n) for n in span_of(node)], ast.Load()), node),
+                    node,
+                )
+            return self.generic_visit(node)
+
+    return cast(ast.expr, Reader().visit(test))
+
+
+def _with_new_list(name: str, value: ast.expr) -> ast.expr:
+    """Assign an empty list before an expression. The list is false, so the result is the expression's."""
+    return _at(ast.BoolOp(ast.Or(), [_assign(name, ast.List([], ast.Load())), value]), value)
 
 
 def _reporting_run(statement: ast.stmt) -> list[ast.stmt]:
@@ -212,7 +265,7 @@ def _reporting_exceptions(body: list[ast.stmt]) -> list[ast.stmt]:
     return [_at(ast.Try(body, [handler], [], []), body[0])]
 
 
-def _at(node: N, place: ast.stmt | ast.expr) -> N:
+def _at(node: N, place: ast.stmt | ast.expr | ast.pattern) -> N:
     """Put an added node on the first line of another node."""
     node.lineno = node.end_lineno = place.lineno
     node.col_offset = node.end_col_offset = place.col_offset

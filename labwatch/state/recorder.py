@@ -23,7 +23,7 @@ from typing import Any, TypeVar, cast
 
 from labwatch import journal as j
 from labwatch.source import Line, Source
-from labwatch.source.code import Code
+from labwatch.source.code import Code, Span
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import LOOKUP, PREFIX
 from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
@@ -35,6 +35,7 @@ __tracebackhide__ = True
 MAX_STACK = 6  # lines of an Origin
 VARIABLE_DEPTH = 3  # of the copies of local variables
 
+_HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "waited", "raised")
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
 _EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
 _WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function like `def wrapper(*args)`
@@ -94,9 +95,7 @@ class Recorder:
     def prepare(self, module: ModuleType, path: str) -> dict[str, object]:
         """Note a module of the solution, and return the hooks that labwatch.state.instrument calls in it."""
         self._modules.add(module.__name__)
-        hooks = {
-            name: getattr(self, f"_{name}") for name in ("wrote", "changed", "called", "decided", "waited", "raised")
-        }
+        hooks = {name: getattr(self, f"_{name}") for name in _HOOKS}
         hooks |= {"Exception": Exception, "ran": self.recording.ran.setdefault(path, set()).add}
         return {PREFIX + name: hook for name, hook in hooks.items()}
 
@@ -232,17 +231,32 @@ class Recorder:
             self._compare(node, None, type(target) is list and function in ("append", "extend"))
         return result
 
-    def _waited(self, target: object, result: Any) -> Any:
+    def _built(self, target: object, made: Any) -> Any:
+        owner = _owner_of(self._nodes.get(id(target)))
+        if owner is not None and self._inspector.shape(made) == "object":
+            self._note_built(owner, made)
+        return made
+
+    @_guarded
+    def _note_built(self, owner: Owner, made: object) -> None:
+        self.recording.built.append(Message(owner, self._origin(), self._inspector.copy(made, 1)))
+
+    def _read(self, operands: list[tuple[Span, Value]], span: Span, value: Any) -> Any:
+        if self._is_on:
+            operands.append((span, self._inspector.leaf(value)))
+        return value
+
+    def _waited(self, target: object, result: Any, operands: list[tuple[Span, Value]]) -> Any:
         if result is None or type(result) is bool:  # asking other objects for their truth could run the solution's code
-            self._decided(target, bool(result))
+            self._decided(target, bool(result), operands)
         return result
 
-    def _decided(self, target: object, outcome: bool) -> None:
+    def _decided(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> None:
         owner = _owner_of(self._nodes.get(id(target)))
         if owner is not None and not self._is_setting(line := self._line(next(self._frames()))):
             self._refresh(owner, line)
             time, changes = self._now(), len(self.recording.changes)
-            decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes)
+            decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes, operands)
             self.recording.decisions.append(decision)
 
     @_guarded

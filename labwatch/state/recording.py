@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict, deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
+from labwatch.source.code import Span
 from labwatch.source.lines import Line
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
 
@@ -106,7 +107,7 @@ def _positions(start: int, count: int) -> str:
 
 
 class Message(NamedTuple):
-    """A message that an owner has passed on or received without the network, as through a queue."""
+    """An object that an owner has built, or has passed on or received without the network, as through a queue."""
 
     owner: Owner
     origin: Origin
@@ -114,7 +115,7 @@ class Message(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """The outcome of an `if`, a `while` or a `wait_for` in a method of an owner, or of one of its objects."""
+    """The outcome of an `if`, `while`, `case` or `wait_for` in a method of an owner, or of one of its objects."""
 
     owner: Owner
     time: float
@@ -123,6 +124,7 @@ class Decision(NamedTuple):
     line: Line
     outcome: bool
     changes: int  # how many had been recorded
+    operands: Sequence[tuple[Span, Value]] = ()  # those that the condition has evaluated, without their contents
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,6 +155,7 @@ class Recording:
     until: float | None = None  # s; None for the end of the test
     changes: list[Change] = field(default_factory=list)
     messages: list[Message] = field(default_factory=list)
+    built: list[Message] = field(default_factory=list)  # among them the requests
     decisions: deque[Decision] = field(default_factory=lambda: deque(maxlen=MAX_DECISIONS))  # the last ones
     # By owner, file and line: the last assignment to a field that left its value as it was.
     idle_writes: dict[tuple[Owner, str, int], tuple[float, Line]] = field(default_factory=dict)

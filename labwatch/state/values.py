@@ -55,6 +55,17 @@ def parts_of(value: Value, start: int = 0) -> dict[str | Key, Value]:
     return {Key(key): part for key, part in value.items()} if isinstance(value, dict) else {}
 
 
+def values_at(value: Value, attributes: tuple[str, ...]) -> Value:
+    """Follow attributes from a value. Behind a list or dict, the result has the attribute of each of its items."""
+    if not attributes:
+        return value
+    if isinstance(value, Object):
+        return values_at(value.fields.get(attributes[0], ABSENT), attributes[1:])
+    if isinstance(value, tuple):
+        return tuple(values_at(item, attributes) for item in value)
+    return {key: values_at(item, attributes) for key, item in value.items()} if isinstance(value, dict) else ABSENT
+
+
 def path_text(path: Path) -> str:
     steps = (f"[{value_text(step.value, 24)}]" if isinstance(step, Key) else f".{step}" for step in path)
     return "".join(steps).removeprefix(".")

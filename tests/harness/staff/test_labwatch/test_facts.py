@@ -74,7 +74,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "if self.votes > len(self.peers) // 2:",
         f"if self.votes > len(self.peers):{MARK}",
         "TestInitialElection2A",
-        r"`votes > len\(peers\)` was false.*, with votes = 3  in becomeLeaderIfElected \(@\)",
+        r"`votes > len\(peers\)` was false.*, with votes = 3, len\(peers\) = 3  in becomeLeaderIfElected \(@\)",
     ),
     "a block that is switched off": (
         "if self.votes > len(self.peers) // 2:",
@@ -195,7 +195,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "elif self.term(prev) != args.PrevLogTerm:",
         f"elif args.PrevLogTerm < 0:{MARK}",
         "TestRejoin2B",
-        r"got AppendEntries.*`args.PrevLogTerm < 0` was false  in AppendEntries \(@\)",
+        r"got AppendEntries.*`args.PrevLogTerm < 0` was false, with args.PrevLogTerm = \d+  in AppendEntries \(@\)",
     ),
     "an index that decreases": (
         "                self.commitIndex = min(args.LeaderCommit, lastNew)\n",

@@ -19,6 +19,8 @@ from labrun.trials import virtual_time
 from labrun.trials.trial_recorder import TrialRecorder
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial, Window
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.examined_trial import PlainTrial
 from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
@@ -66,7 +68,8 @@ class Program:
     def __init__(self, folder: Path, body: str, top: str = "") -> None:
         file = folder / "program.py"
         file.write_text(PROGRAM.format(top=top, body=textwrap.indent(body, " " * 8)))
-        self.recorder = TrialRecorder(Source([file]), lambda path: True, 0.0, None)
+        self.source = Source([file])
+        self.recorder = TrialRecorder(self.source, lambda path: True, 0.0, None)
         self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
         self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
         exec(self.recorder.compile(self.module, str(file), False), vars(self.module))
@@ -180,6 +183,40 @@ def test_conditions_are_recorded_with_their_outcomes(tmp_path: Path) -> None:
     program.act()
     decisions = {(d.line.number - program.first_line, d.outcome) for d in program.recording.decisions}
     assert decisions == {(0, True), (0, False), (3, False)}
+
+
+def describe_decisions(program: Program) -> list[str]:
+    """Run the body, and return the fact for each of its decisions, after the number of its line in the body."""
+    program.act()
+    state = PlainTrial(Evidence(program.journal, program.source, program.recording)).state
+    facts = map(state.decided, program.recording.decisions)
+    return [f"{fact.stack[0].number - program.first_line}: {fact.text}" for fact in facts]
+
+
+@pytest.mark.parametrize(
+    ("body", "facts"),
+    [
+        ("part = self.parts[0]\nif part.next < len(self.log): pass", ["1: `part.next < len(log)` was false, with part.next = 2, len(log) = 1"]),
+        ("if self.term > 0 and self.log[5].term: pass", ["0: `term > 0 and log[5].term` was false, with term = 0, log = [Entry(term=0)]"]),
+        ("if (self.term, 1) < (self.log[0].term, 2): pass", ["0: `(term, 1) < (log[0].term, 2)` was true, with term = 0, log[0].term = 0"]),
+        ("if self.role is Role.LEADER: pass", ["0: `role is Role.LEADER` was false, with role = Role.FOLLOWER"]),
+        ("if any(part.next > 2 for part in self.parts): pass", ["0: `any((part.next > 2 for part in parts))` was false, with parts.next = [2]"]),
+        (
+            "match self.term:\n    case 1: pass\n    case 0 if len(self.log) > 1: pass",
+            ["1: `term == 1` was false, with term = 0", "2: `term == 0 and len(log) > 1` was false, with term = 0, len(log) = 1"],
+        ),
+        (
+            "match self.log[0]:\n    case Pair(): pass\n    case Entry(term=n) if n == 0: pass\n    case _: pass",
+            [
+                "1: `matches(log[0], Pair())` was false, with log = [Entry(term=0)]",
+                "2: `matches(log[0], Entry(term=n)) and n == 0` was true, with n = 0, log = [Entry(term=0)]",
+            ],
+        ),
+        ("match self.term:\n    case 1: pass\n    case other: pass", ["1: `term == 1` was false, with term = 0"]),
+    ],
+)  # fmt: skip
+def test_condition_is_shown_with_the_values_that_it_has_read(tmp_path: Path, body: str, facts: list[str]) -> None:
+    assert describe_decisions(Program(tmp_path, body)) == facts
 
 
 def test_change_inside_an_object_during_make_has_its_own_line(tmp_path: Path) -> None:
