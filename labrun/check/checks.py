@@ -9,6 +9,8 @@ from dataclasses import dataclass, replace
 from labrun.scoring import Policy
 from labrun.trial_id import hunt_of
 
+MAX_INSPECTED = 3  # tests of a part, if none of the lab's choice is selected
+
 
 @dataclass(frozen=True)
 class Check:
@@ -22,12 +24,13 @@ class Check:
 
 
 TESTS = Check("tests", ("--sim",), weight=3)
+STEPS = Check("steps", ("--inspect",), weight=1, slowdown=5)
 HUNT = Check("hunt", (), weight=4)
 RACE = Check("race", ("--race",), weight=1, slowdown=4)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
 
-ORDER = [check.name for check in (TESTS, HUNT, RACE, ISOLATED, REAL)]
+ORDER = [check.name for check in (TESTS, STEPS, HUNT, RACE, ISOLATED, REAL)]
 """The cheapest checks come first. Their failures are also the easiest ones to repeat and to explain."""
 
 
@@ -36,7 +39,7 @@ def checks_for(
 ) -> list[Check]:
     """Return the checks that this machine can run. One of them runs trials as the policy's grader does."""
     mode = policy.mode if policy else "sim"
-    checks = [TESTS, HUNT, RACE] if any(part.has_hunt for part in parts) else [TESTS, RACE]
+    checks = [TESTS, STEPS, HUNT, RACE] if any(part.has_hunt for part in parts) else [TESTS, STEPS, RACE]
     if can_isolate and mode == "race":
         checks.append(replace(ISOLATED, options=("--race", "--isolate"), slowdown=10))
     elif can_isolate:
@@ -58,6 +61,7 @@ class Part:
     has_rules: bool = True  # whether the lab has rules for --paper
     extended_rules: frozenset[str] = frozenset()
     weight: int = 2  # its share of the time
+    inspected: frozenset[str] = frozenset()  # the lab's choice of tests for STEPS
 
     @property
     def title(self) -> str:
@@ -67,4 +71,7 @@ class Part:
         """Return the tests that a check runs. A hunt counts as one test."""
         if check.name == HUNT.name:
             return [hunt_of(self.name)] if self.has_hunt and self.is_whole else []
-        return [test for test in self.tests if check == TESTS or test not in self.scenarios]
+        tests = [test for test in self.tests if check == TESTS or test not in self.scenarios]
+        if check == STEPS:
+            return [test for test in tests if test in self.inspected] or tests[:MAX_INSPECTED]
+        return tests

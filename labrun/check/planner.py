@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from labrun.check.checks import HUNT, REAL, TESTS, Check, Part
+from labrun.check.checks import HUNT, REAL, STEPS, TESTS, Check, Part
 from labrun.check.jobs import Job
 from labrun.check.results import Finding, Results
 from labrun.trial_id import Key
@@ -46,7 +46,8 @@ class Planner:
         """Plan one trial each for some tests that have had none. The cores share these tests."""
         tests = [test for test in self.untried(part, check) if among is None or test in among]
         tests = [test for test in tests if not self._waiting(check)[test]]
-        return self._job(part, check, tests[: math.ceil(len(part.tests) / self.cores)], FIRST_HUNT * (check == HUNT))
+        most = math.ceil(len(part.tests_of(check)) / self.cores)
+        return self._job(part, check, tests[:most], FIRST_HUNT if check == HUNT else 0.0)
 
     def real_job(self, parts: Sequence[Part], time_left: float) -> Job | None:
         """Plan a trial on real threads that ends within `time_left`. The trials that the verdict needs come first."""
@@ -87,6 +88,12 @@ class Planner:
                     trial = Key(finding.record.test, finding.record.seed)
                     return Job(part, check, (trial,), 0.0, is_repetition=True)
         return None
+
+    def repeated_inspection(self, part: Part) -> Job | None:
+        """Plan the trials of a part that have shown a wrong step or a warning in an earlier version of the solution."""
+        trials = tuple(key for key in self.results.to_inspect if key.test in part.tests)
+        self.results.to_inspect = [key for key in self.results.to_inspect if key not in trials]
+        return Job(part, STEPS, trials, 0.0) if trials else None
 
     def untried(self, part: Part, check: Check) -> list[str]:
         """Return the tests that need a first trial in a check.

@@ -10,6 +10,7 @@ import pytest
 from labrun.check.checks import HUNT, ORDER, Check, Part
 from labrun.record import LAB_WARNING, Record, without_numbers
 from labrun.tally import Tally
+from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
@@ -42,6 +43,7 @@ class Warned:
     part: str
     text: str
     repeat: str
+    is_leak: bool = False
 
 
 @dataclass
@@ -59,6 +61,8 @@ class Results:
     warnings: dict[str, Warned] = field(default_factory=dict)  # by their text without numbers
     unchecked: list[str] = field(default_factory=list)  # rules, with the reasons
     to_repeat: list[Finding] = field(default_factory=list)  # findings in an earlier version
+    inspected: list[Record] = field(default_factory=list)  # the first trial with each finding of --inspect
+    to_inspect: list[Key] = field(default_factory=list)  # the tests and seeds of these trials in an earlier version
 
     def tally(self, check: Check) -> Tally:
         return self.tallies.setdefault(check.name, Tally())
@@ -83,14 +87,23 @@ class Results:
             self._add_warnings(part, outcome)
         elif is_first_failure:
             self.findings.append(Finding(part.name, check.name, record, outcome.text or record.message))
+        known = {finding.key for earlier in self.inspected for finding in earlier.findings}
+        if any(finding.key not in known for finding in record.findings):
+            self.inspected.append(record)
         self.unchecked = list(dict.fromkeys([*self.unchecked, *record.unchecked]))[:MAX_KEPT]
 
     def _add_warnings(self, part: Part, outcome: Outcome) -> None:
         record = outcome.record
         of_lab = [line.strip() for line in record.lines if line.strip().startswith(LAB_WARNING)]
+        kinds = dict(zip(record.warnings, record.warning_kinds, strict=False))
         for text in (*record.warnings, *outcome.warnings, *(line.removeprefix("warning: ") for line in of_lab)):
             if len(self.warnings) < MAX_KEPT:
-                self.warnings.setdefault(without_numbers(text), Warned(part.name, text, record.repeat))
+                warned = Warned(part.name, text, record.repeat, is_leak=kinds.get(text) == "LeakWarning")
+                self.warnings.setdefault(without_numbers(text), warned)
+
+    def inspected_in(self, *parts: Part) -> list[Record]:
+        """Return the trials of some parts that have findings of --inspect, in the order of the tests."""
+        return [record for part in parts for test in part.tests for record in self.inspected if record.test == test]
 
     def findings_in(self, part: Part) -> list[Finding]:
         """Return a part's findings: those of cheaper checks first, and then in the order of the tests."""
@@ -115,6 +128,7 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: b
         saved.addresses |= fresh.addresses
         return saved
     fresh.to_repeat = sorted(saved.findings, key=lambda f: ORDER.index(f.check)) or saved.to_repeat
+    fresh.to_inspect = list(dict.fromkeys([*(record.key for record in saved.inspected), *saved.to_inspect]))
     return fresh
 
 

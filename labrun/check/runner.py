@@ -6,11 +6,12 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 
-from labrun.check.checks import HUNT, ISOLATED, REAL, TESTS, Check, Part
+from labrun.check.checks import HUNT, ISOLATED, REAL, STEPS, TESTS, Check, Part
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, Process
 from labrun.check.planner import Planner
 from labrun.check.results import Finding, Results
+from labrun.scoring import Counted
 from labrun.tally import verdict_of
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Skip
@@ -22,6 +23,7 @@ JOBS_PER_PART = 8  # at least, so that each check gets a turn
 OVERTIME = 5.0  # s for which jobs may go on after the time is over
 HUNT_OVERTIME = 20.0  # a hunt that is late may have found a failure, which it shrinks and explains
 MAX_REPETITIONS = 3
+INSPECTION_SHARE = 0.25  # of the time, at most, for which the other checks wait for the first inspections
 REAL_PER_CORE = 2  # jobs on real threads
 
 
@@ -59,7 +61,9 @@ class Runner:
         self._end = time.monotonic() + seconds
         try:
             self._repeat_findings()
-            if not self._failed:
+            fails_again = bool(self._failed)
+            self._inspect_parts()
+            if not fails_again:
                 self._check_parts()
             if self._failed:
                 self._complete(min(self._failed, key=self.parts.index))
@@ -85,6 +89,24 @@ class Runner:
                 self.repaired.append(finding)
         if jobs:
             self.results.to_repeat = []
+
+    def _inspect_parts(self) -> None:
+        """Look for wrong steps in all parts, before a failure ends the check. Then a student learns of them together.
+
+        If all of a part's trials fail, the student has probably not written the later parts.
+        """
+        until = time.monotonic() + self._time_left() * INSPECTION_SHARE
+        for part in self.parts:
+            self._start(self.planner.repeated_inspection(part))
+            while time.monotonic() < until:
+                self._start_first_trials(part, STEPS, part.tests)
+                if not self._processes:
+                    break
+                self._wait(part)
+            tally = self.results.tally(STEPS)
+            trials = Counted.sum(tally.count(test, failures=["failure"]) for test in part.tests)
+            if time.monotonic() >= until or 0 < trials.failed == trials.known:
+                return
 
     def _check_parts(self) -> None:
         """Give each part its share of the time. A part with a finding is the last one."""
@@ -130,9 +152,10 @@ class Runner:
         grader's other checks unless a test fails even without them.
         """
         finding = self.results.findings_in(part)[0]
-        earlier = part.tests[: part.tests.index(finding.record.test)] if finding.record.test in part.tests else ()
-        among = {*(part.tests if finding.check != TESTS.name else earlier), *self.graded}
-        is_plain = finding.check == TESTS.name and verdict_of(finding.record) == "failure"
+        up_to_it = part.tests[: part.tests.index(finding.record.test) + 1] if finding.record.test in part.tests else ()
+        is_ordinary_trial = finding.check in (TESTS.name, STEPS.name)
+        among = {*(up_to_it if is_ordinary_trial else part.tests), *self.graded}
+        is_plain = is_ordinary_trial and verdict_of(finding.record) == "failure"
         for_points = {finding.check, *([] if is_plain else [ISOLATED.name, HUNT.name])} if self.graded else set()
         checks = [check for check in self.checks if check == TESTS or check.name in for_points]
         while True:

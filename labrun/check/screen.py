@@ -1,19 +1,21 @@
-"""The end of the output of --check: a row for each part, the first finding, what has not run, and the next command."""
+"""The end of the output of --check: a row for each part, the findings, what has not run, and the next command."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from labrpc.harness.wording import counted, listed
+from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
 from labrun.check.results import Finding, Warned
 from labrun.check.runner import Runner
 from labrun.command_line import shell
 from labrun.items.identities import WITHOUT_FIXTURE
+from labrun.items.inspection_summary import distinct_findings, inspection_lines
 from labrun.items.last_screen import count_rows, first_rows, fit_failure
 from labrun.items.wrapping import wrap
+from labrun.record import Record
 from labrun.scoring import Policy
 from labrun.trials_table import table
 
@@ -22,6 +24,7 @@ MAX_WARNINGS = 2  # that are shown
 MIN_FINDING = 9  # rows that a finding gets, however many notes there are
 WAYS = {
     "tests": "in virtual time",
+    "steps": "in virtual time",
     "race": "with the race detector",
     "isolated": "with isolated servers",
     "real": "on real threads",
@@ -45,6 +48,15 @@ class Screen:
         return next((f for part in self.runner.parts for f in self.runner.results.findings_in(part)), None)
 
     @property
+    def inspected(self) -> list[Record]:
+        """The trials of the selected tests that have shown a wrong step, or a warning of --inspect."""
+        return self.runner.results.inspected_in(*self.runner.parts)
+
+    @property
+    def has_mistake(self) -> bool:
+        return self.finding is not None or bool(_distinct(self.inspected, "proved"))
+
+    @property
     def title(self) -> str:
         results = self.runner.results
         runs = f" in {results.runs} runs" if results.runs > 1 else ""
@@ -56,12 +68,16 @@ class Screen:
         """Why some of the selected tests cannot give a verdict, by their names."""
         return self.runner.obstacles | dict.fromkeys(self.other_tests, WITHOUT_FIXTURE)
 
+    def inspection_lines(self, width: int) -> list[str]:
+        """Return the full list of the findings of --inspect, which stands above the title."""
+        return wrap("\n".join(inspection_lines(self.inspected)), width) if self.inspected else []
+
     def lines(self, width: int, height: int) -> list[str]:
         """Return the lines below the title. They take at most `height` rows, unless that is very little."""
         top = [*self._table(width), *wrap("\n".join(self._points()), width)] if self.policy else self._table(width)
         command = self._next_step()
         room = height - count_rows([*top, *command], width)
-        notes = [row for note in self._notes() for row in wrap(note, width)]
+        notes = [row for note in self._notes(width) for row in wrap(note, width)]
         notes = first_rows(notes, width, max(room - (MIN_FINDING if self.finding else 0), 1))
         finding = self._finding(width, room - count_rows(notes, width))
         return [*top, *finding, *notes, *command]
@@ -70,7 +86,10 @@ class Screen:
         """Say what has run in a part so far."""
         if any(job.is_repetition for job in self.runner.planner.busy):
             return f"what failed in {part.title} before your change"
-        return f"{part.title}: " + ", ".join(f"{check.name} {self._cell(part, check)}" for check in self.runner.checks)
+        cells = [f"{check.name} {self._cell(part, check)}" for check in self.runner.checks if self._trials(part, check)]
+        if wrong_steps := _distinct(self.inspected, "proved"):
+            cells.insert(0, counted(len(wrong_steps), "wrong step"))
+        return f"{part.title}: {', '.join(cells)}" if cells else part.title
 
     # --- the table ---
 
@@ -102,11 +121,15 @@ class Screen:
         results = self.runner.results
         if results.findings_in(part):
             return "FAILED"
+        inspected = results.inspected_in(part)
+        if _distinct(inspected, "proved"):
+            return "wrong step"
         if any(test in self.runner.obstacles for test in part.tests):
             return "incomplete"
         if not self._trials(part, TESTS):
             return "not run"
-        if warnings := sum(warned.part == part.name for warned in results.warnings.values()):
+        of_trials = sum(warned.part == part.name for warned in results.warnings.values())
+        if warnings := of_trials + len(_distinct(inspected, "warning")):
             return counted(warnings, "warning")
         lacks_trials = any(self.runner.planner.untried(part, check) for check in self.runner.checks)
         return "nothing yet" if lacks_trials else "nothing found"
@@ -143,14 +166,15 @@ class Screen:
         causes = [" likely causes ".center(width, "-"), *screen.causes] if screen.causes else []
         return [f" first finding: {_where(finding)} ".center(width, "-"), *screen.message, *screen.facts, *causes]
 
-    def _notes(self) -> Iterator[str]:
+    def _notes(self, width: int) -> Iterator[str]:
         runner, results = self.runner, self.runner.results
         if file := runner.interruptions.changed_file:
             yield f"{file.name} changed during the check, which stopped; trials that ended afterwards do not count"
         if runner.errors:
             yield f"could not run {runner.errors[0]}"
+        yield from self._inspection_note()
         yield from self._obstacles()
-        yield from self._warnings()
+        yield from self._warnings(width)
         yield from (f"paper: {reason}" for reason in results.unchecked)
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
@@ -171,15 +195,32 @@ class Screen:
         for reason, names in tests.items():
             yield f"could not check {listed(names, MAX_NAMES)}: {'it' if len(names) == 1 else 'each'} {reason}"
 
-    def _warnings(self) -> Iterator[str]:
+    def _inspection_note(self) -> Iterator[str]:
+        """Refer to the list above the title, which may have left the screen."""
+        proved, warnings = (_distinct(self.inspected, certainty) for certainty in ("proved", "warning"))
+        numbers = [
+            counted(len(found), noun) for found, noun in ((proved, "wrong step"), (warnings, "warning")) if found
+        ]
+        if numbers:
+            yield f"{joined(numbers)} in the list above; the list costs no points"
+
+    def _warnings(self, width: int) -> Iterator[str]:
+        """Show the first warnings, and all leaks in one row. Beside a failure, all warnings share one row."""
         warnings = self._selected_warnings()
-        yield from (f"warning: {warned.text}" for warned in warnings[:MAX_WARNINGS])
-        if len(warnings) > MAX_WARNINGS:
-            yield f"and {counted(len(warnings) - MAX_WARNINGS, 'other warning')}"
+        if self.finding:
+            yield from _in_one_row(warnings, "warning", width)
+            return
+        others = [warned for warned in warnings if not warned.is_leak]
+        yield from (f"warning: {warned.text}" for warned in others[:MAX_WARNINGS])
+        if len(others) > MAX_WARNINGS:
+            yield f"and {counted(len(others) - MAX_WARNINGS, 'other warning')}"
+        yield from _in_one_row([warned for warned in warnings if warned.is_leak], "leak", width)
 
     def _selected_warnings(self) -> list[Warned]:
+        """Return the warnings of the selected parts, with the leaks last."""
         parts = [part.name for part in self.runner.parts]
-        return [warned for warned in self.runner.results.warnings.values() if warned.part in parts]
+        selected = (warned for warned in self.runner.results.warnings.values() if warned.part in parts)
+        return sorted(selected, key=lambda warned: warned.is_leak)
 
     def _gaps(self) -> list[str]:
         """Describe what has never run, in the parts before the first finding."""
@@ -203,8 +244,14 @@ class Screen:
             return ["Your files have changed. Next, check them again:", shell.join([*again, "--check"])]
         if self.finding:
             return ["Not done. Next, repeat the failure to see its full report:", self.finding.record.repeat]
-        if warnings := self._selected_warnings():
-            return ["Nothing failed, but there is a warning. Next, see it again:", warnings[0].repeat]
+        if wrong_steps := _distinct(self.inspected, "proved"):
+            return [
+                "Not done, although no test has failed. Next, see the first wrong step again:",
+                wrong_steps[0].repeat,
+            ]
+        warned: list[Record | Warned] = [*_distinct(self.inspected, "warning"), *self._selected_warnings()]
+        if warned:
+            return ["Nothing failed, but there is a warning. Next, see it again:", warned[0].repeat]
         if self._gaps() or self.runner.errors:
             return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, "--check"])]
         if self.obstacles:
@@ -217,6 +264,19 @@ class Screen:
         if self.policy is None:
             return [f"{done} Last, run all tests on real threads:", shell.join([*again, "-q"])]
         return [f"{done} To search for rarer mistakes:", shell.join([*again, "--check", "600"])]
+
+
+def _distinct(inspected: Sequence[Record], certainty: str) -> list[Record]:
+    """Return one trial for each different finding of this certainty."""
+    return [record for finding, record in distinct_findings(inspected) if finding.certainty == certainty]
+
+
+def _in_one_row(warnings: Sequence[Warned], noun: str, width: int) -> list[str]:
+    """Count some warnings, and quote the beginning of the first one."""
+    if not warnings:
+        return []
+    label = noun if len(warnings) == 1 else f"{counted(len(warnings), noun)}, such as"
+    return first_rows(wrap(f"{label}: {warnings[0].text.removeprefix('LeakWarning: ')}", width), width, 1)
 
 
 def _where(finding: Finding) -> str:

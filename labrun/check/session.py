@@ -27,6 +27,7 @@ from labrun.command_line.options import get_option
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
+from labrun.items.inspection_summary import INSPECTION_TITLE
 from labrun.lab_files import HOME, MANIFEST
 from labrun.labs import LABS, lab_of_test
 from labrun.labs.own import FILE_NAME, own_lab_around
@@ -168,7 +169,7 @@ class CheckSession:
         screen = self._screen
         if screen is None:
             return
-        if screen.finding:
+        if screen.has_mistake:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
         elif screen.runner.interruptions.has_happened:
             session.exitstatus = pytest.ExitCode.INTERRUPTED
@@ -178,9 +179,13 @@ class CheckSession:
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
 
     def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
-        reporter.write_sep("=", screen.title, **{"red" if screen.finding else "green": True})
+        width = terminal_width(self._config)
+        if lines := screen.inspection_lines(width):
+            reporter.write_sep("=", INSPECTION_TITLE)
+            reporter.write_line("\n".join(lines))
+        reporter.write_sep("=", screen.title, **{"red" if screen.has_mistake else "green": True})
         height = shutil.get_terminal_size().lines - ROWS_AROUND
-        for line in screen.lines(terminal_width(self._config), height):
+        for line in screen.lines(width, height):
             reporter.write_line(line)
 
 
@@ -219,6 +224,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         has_rules=lab.extended_rules is not None,
         extended_rules=lab.extended_rules.load() if lab.extended_rules else frozenset(),
         weight=described.weight if described else Part.weight,
+        inspected=frozenset(lab.inspected_tests),
     )
 
 

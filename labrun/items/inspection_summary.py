@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator
 
 from labrun.record import Record, WordedFinding
 
+INSPECTION_TITLE = "lab: wrong steps and warnings"
+
 
 def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Record]]:
     """Return the first finding of each kind and line, with its trial. Wrong steps come before warnings."""
@@ -17,6 +19,7 @@ def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Re
 
 
 def inspection_lines(records: Iterable[Record]) -> Iterator[str]:
+    """Yield the lines below INSPECTION_TITLE."""
     found = distinct_findings(records)
     if not found:
         yield "no wrong step and no warning"

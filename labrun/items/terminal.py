@@ -24,7 +24,7 @@ from labrun.command_line.settings import Settings, existing_settings, get_settin
 from labrun.items import interrupted_trials
 from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
 from labrun.items.identities import Selection, open_channel
-from labrun.items.inspection_summary import inspection_lines
+from labrun.items.inspection_summary import INSPECTION_TITLE, inspection_lines
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
 from labrun.items.selected_trials import SelectedTrials, list_seeds
@@ -252,7 +252,7 @@ class Terminal:
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         if s and s.inspect and self.records:
-            reporter.write_sep("=", "lab: findings of --inspect")
+            reporter.write_sep("=", INSPECTION_TITLE)
             for line in inspection_lines(sorted(self.records, key=self._selected.place_of)):
                 reporter.write_line(self._wrapped(line))
         self._write_note("\n".join(unchecked_lines(self.records)))

@@ -128,6 +128,7 @@ class Lab:
     examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
     detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
     inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass
+    inspected_tests: tuple[str, ...] = ()  # a few short ones of each part, which --check runs with --inspect
     narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
 
     @property

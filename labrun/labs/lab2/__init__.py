@@ -59,6 +59,12 @@ LAB = Lab(
     examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
     detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
     inspections=Lazy("labrun.labs.lab2.diagnoses:INSPECTIONS"),
+    inspected_tests=(
+        *("TestReElection2A", "TestManyElections2A"),
+        *("TestFailNoAgree2B", "TestRejoin2B", "TestBackup2B"),
+        *("TestPersist12C", "TestFigure82C", "TestUnreliableAgree2C"),
+        *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D"),
+    ),
     narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

@@ -40,6 +40,7 @@ LAB = Lab(
     examined_trial=Lazy("labrun.labs.lab3.service_index:ServiceTrial"),
     detectors=Lazy("labrun.labs.lab3.diagnoses:DETECTORS"),
     inspections=Lazy("labrun.labs.lab3.diagnoses:INSPECTIONS"),
+    inspected_tests=("TestUnreliableOneKey3A", "TestOnePartition3A", "TestSnapshotRPC3B"),
     narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",

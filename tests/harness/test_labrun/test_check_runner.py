@@ -11,22 +11,23 @@ import pytest
 
 from labrun.check import results as saved_results
 from labrun.check import runner as runner_module
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Part, checks_for
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, STEPS, TESTS, Part, checks_for
 from labrun.check.estimate import estimate, graded_tests
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import EarlyEnd, Job
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
-from labrun.record import Record
+from labrun.record import Record, WordedFinding
 from labrun.scoring import Policy, Scoring
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Skip
 
 EXTENDED = frozenset({"applies again", "constant election timeout"})
+SHORT = frozenset({"TestY2A", "TestX2B", "TestY2B", "TestX2C"})
 PARTS = [
-    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=weight)
-    for name, weight in {"2A": 1, "2B": 2, "2C": 3}.items()
+    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=w, inspected=SHORT)
+    for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
 ]
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
 POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
@@ -143,9 +144,12 @@ def test_correct_solution_gets_every_check_in_every_part_within_the_time() -> No
     assert text.count("nothing found") == 3
     assert text.endswith("Next, write part 2D:\npytest -m 2D --raft my.py --sim")
     assert len(set(machine.trials())) == len(machine.trials())
-    virtual = [job for job in machine.jobs if job.check != REAL]
+    assert [(check, test) for check, test, _ in machine.trials()[:4]] == [
+        ("steps", test) for test in ("TestY2A", "TestX2B", "TestY2B", "TestX2C")
+    ]
+    virtual = [job for job in machine.jobs[4:] if job.check != REAL]
     assert [job.part.name for job in virtual] == sorted(job.part.name for job in virtual)
-    assert list(dict.fromkeys(job.check.name for job in virtual)) == ["tests", "hunt", "race", "isolated"]
+    assert list(dict.fromkeys(job.check.name for job in virtual)) == ["tests", "hunt", "race", "isolated", "steps"]
 
 
 def test_trial_that_cannot_end_in_time_is_not_started_and_is_named() -> None:
@@ -164,11 +168,11 @@ def test_trial_that_never_ends_is_stopped() -> None:
 
 
 def test_skipped_test_is_tried_once_and_does_not_hold_up_the_next_part() -> None:
-    machine = Machine(lambda check, test, seed: None if test == "TestY2A" else {})
+    machine = Machine(lambda check, test, seed: None if test == "TestZ2A" else {})
     text = text_of(machine.check())
     assert (text.count("incomplete"), text.count("nothing found"), "Done" in text) == (1, 2, False)
-    assert "could not check TestY2A: it is skipped: not today" in text
-    assert [trial for trial in machine.trials() if "TestY2A" in trial] == [("tests", "TestY2A", 1)]
+    assert "could not check TestZ2A: it is skipped: not today" in text
+    assert [trial for trial in machine.trials() if "TestZ2A" in trial] == [("tests", "TestZ2A", 1)]
 
 
 def test_ctrl_c_ends_all_jobs_and_keeps_their_results() -> None:
@@ -207,7 +211,9 @@ def test_failure_on_real_threads_costs_no_points_if_the_grader_uses_virtual_time
 
 def test_lab_without_hunts_and_rules_gets_neither() -> None:
     part = Part("A", ("test_one",), has_hunt=False, has_rules=False)
-    assert [check.name for check in checks_for([part], None, can_isolate=True)] == ["tests", "race", "isolated", "real"]
+    checks = checks_for([part], None, can_isolate=True)
+    assert [check.name for check in checks] == ["tests", "steps", "race", "isolated", "real"]
+    assert part.tests_of(STEPS) == ["test_one"]
     assert Job(part, TESTS, (Key("test_one", 7),), 1.0).options == ["--sim", "--trials=1", "--seed=7"]
 
 
@@ -313,6 +319,71 @@ def test_long_finding_fits_on_one_screen() -> None:
     assert sum("a fact" in line for line in lines) == 6
 
 
+LEAKS = {
+    "warnings": (*(f"LeakWarning: a thread still runs in {name}. {'Advice ' * 20}" for name in "abc"), "an election"),
+    "warning_kinds": (*["LeakWarning"] * 3, "needless election"),
+}
+
+
+def test_leaks_share_one_row_after_the_other_warnings() -> None:
+    *_, election, leaks, verdict, _ = Machine(lambda *_: LEAKS).check().lines(80, 21)
+    assert election == "warning: an election"
+    assert leaks.startswith("3 leaks, such as: a thread still runs in a.")
+    assert verdict.startswith("Nothing failed, but there is a warning")
+
+
+def test_warnings_beside_a_failure_share_one_row() -> None:
+    lines = Machine(lambda check, *_: {"cause": "lab"} if check == "race" else LEAKS).check().lines(80, 21)
+    assert [line for line in lines if "warning" in line or "thread" in line] == ["4 warnings, such as: an election"]
+
+
+# --- wrong steps ---
+
+VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",))
+OTHER_VOTE = replace(VOTE, place="my.py:20")
+WAIT = WordedFinding("lost wake-up", "warning", "my.py:30", "it waits")
+
+
+def shows(**findings: tuple[WordedFinding, ...]) -> Verdict:
+    """Let --inspect find something in the tests with these names."""
+    return lambda check, test, seed: {"findings": findings.get(test, ())} if check == "steps" else {}
+
+
+def test_each_wrong_step_is_listed_once_and_costs_no_points() -> None:
+    machine = Machine(shows(TestY2A=(WAIT, VOTE), TestX2B=(VOTE,), TestX2C=(OTHER_VOTE, VOTE)), policy=POLICY)
+    screen = machine.check()
+    assert screen.inspection_lines(80) == [
+        *("wrong step at my.py:10: it voted twice", "  a fact", "  repeat with: pytest TestY2A 1"),
+        *("wrong step at my.py:20: it voted twice", "  a fact", "  repeat with: pytest TestX2C 1"),
+        *("warning at my.py:30: it waits", "  repeat with: pytest TestY2A 1"),
+    ]
+    text = text_of(screen)
+    assert (screen.has_mistake, "FAILED" in text, "estimate: 90 of 90" in text) == (True, False, True)
+    assert "2 wrong steps and 1 warning in the list above" in text
+    assert text.endswith("no test has failed. Next, see the first wrong step again:\npytest TestY2A 1")
+
+
+def test_warning_of_an_inspection_is_no_mistake() -> None:
+    screen = Machine(shows(TestX2B=(WAIT,))).check()
+    assert not screen.has_mistake
+    assert screen.lines(80, 21)[2].endswith("1 warning")
+    assert text_of(screen).endswith("there is a warning. Next, see it again:\npytest TestX2B 1")
+
+
+@pytest.mark.parametrize(("failing", "is_listed"), [("TestX2A", True), ("TestY2A", False)])
+def test_later_parts_are_inspected_beside_a_failure_unless_all_trials_fail(failing: str, is_listed: bool) -> None:
+    found = shows(TestX2C=(VOTE,))
+    screen = Machine(lambda *trial: {"cause": "lab"} if failing in trial else found(*trial)).check()
+    assert f"first finding: {failing} in virtual time" in text_of(screen)
+    assert ("1 wrong step in the list above" in text_of(screen)) == is_listed
+
+
+def test_slow_inspection_does_not_hold_up_the_other_checks() -> None:
+    machine = Machine(lambda *trial: {"elapsed": 1e6} if trial == ("steps", "TestY2A", 1) else {})
+    machine.check()
+    assert all(machine.results.trials(TESTS, test) for test in POINTS)
+
+
 # --- the next check ---
 
 
@@ -356,6 +427,16 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
         not is_repaired,
         is_repaired,
     )
+
+
+def test_rare_wrong_step_is_kept_and_is_looked_for_again_after_a_change() -> None:
+    first = Machine(lambda *trial: {"findings": (VOTE,)} if trial == ("steps", "TestY2B", 2) else {})
+    assert first.check().has_mistake
+    assert Machine(results=reloaded(first.results, "version")).check().has_mistake
+    assert Machine(first.verdict, reloaded(first.results, "another")).check().has_mistake
+    repaired = Machine(results=reloaded(first.results, "another"))
+    assert "Done" in text_of(repaired.check())
+    assert reloaded(repaired.results, "a third").to_inspect == []
 
 
 def test_results_are_not_kept_for_another_test_of_the_same_name() -> None:
