@@ -1,7 +1,7 @@
 """`python -m labgrade`: grade submissions, explain a grade, test the harness on broken solutions, make handouts.
 
-Each command explains its options with --help. The exit status is 0 for success, 1 if the gallery contradicts its
-docstrings, 2 for a mistake in the command, 130 after Ctrl-C, and 141 if the reader of the output has gone.
+Each command explains its options with --help. The exit status is 0 for success, 1 if `verify` or the gallery finds a
+wrong result, 2 for a mistake in the command, 130 after Ctrl-C, and 141 if the reader of the output has gone.
 """
 
 from __future__ import annotations
@@ -21,15 +21,17 @@ if sys.platform == "win32":
 
 from labgrade import autograder
 from labgrade.base import policy
+from labgrade.base.course_solutions import check_solutions
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import READY_POLICIES
 from labgrade.base.policy import Grading, Kind, Paper
 from labgrade.base.scratch import stopping_on_signals
 from labgrade.base.selection import collect
 from labgrade.commands import decisions, gallery
-from labgrade.commands.grade import grade_class, return_class
+from labgrade.commands.grade import grade_class, return_class, with_solution_outlines
 from labgrade.commands.repeat import repeat
 from labgrade.commands.status import status
+from labgrade.commands.verify import verify
 from labgrade.commands.which_half import explain_halves
 from labgrade.handout.classroom import make_classroom
 from labgrade.handout.contents import Handout
@@ -39,6 +41,7 @@ from labgrade.running.progress import run
 from labgrade.store.grades_folder import (
     GradesFolder,
     disk_errors,
+    draw_seed,
     read_grading,
     read_submissions,
     seed_of,
@@ -159,7 +162,11 @@ def _parser() -> argparse.ArgumentParser:
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     _add_class_list(add)
 
+    add = command(_verify, "show that your solution gets full points, and that the skeleton does not", policy=True)
+    _add_common(add)
+
     add = command(_gallery, "show which broken solutions the lab's tests catch, and how often")
+    add("--policy", type=_policy_file, metavar="FILE", help="run this policy's broken solutions, on its tests")
     _add_common(add)
     add("--real", action="store_const", dest="mode", const="real", help="real threads, instead of virtual time")
     add("--only", **_repeatable("NAME"), help="only this bug, of any part; repeat for several")
@@ -231,10 +238,32 @@ def _points(text: str) -> tuple[str, float]:
     raise argparse.ArgumentTypeError(f"TEST=P, with a test's name and its points, not {text!r}")
 
 
+def _read_policy(options: argparse.Namespace, **given: Any) -> Grading:
+    """Return the settings for a command that needs the course's solutions, or must keep them secret."""
+    grading = policy.read(options.policy, tests=options.tests, lab=options.lab, **given)
+    check_solutions(grading)
+    return grading
+
+
+def _verify(options: argparse.Namespace) -> int:
+    grading = _read_policy(options, parts=options.parts, trials=options.trials, seed=options.seed, mode=options.mode)
+    if options.seed is None and grading.seed == DEFAULTS.seed:
+        grading = replace(grading, seed=draw_seed())
+    return verify(grading, options.processes)
+
+
 def _gallery(options: argparse.Namespace) -> int:
-    known = [part.name for part in DEFAULT_LAB.parts] if options.hunt else list(PARTS)
+    given = {"trials": options.trials, "seed": options.seed, "mode": options.mode or "sim"}
+    grading = policy.read(options.policy, lab=None if options.policy else "", **given)
+    check_solutions(grading)
+    if options.policy and not grading.broken:
+        raise GradingError(f"{options.policy} has no key broken: add it, or remove --policy to run the lab's gallery")
+    syllabus = grading.syllabus
+    if options.hunt and not syllabus.first.hunts:
+        raise GradingError(f"{syllabus.first.name} has no hunts: remove --hunt")
+    known = [part.name for part in syllabus.first.parts] if options.hunt else list(syllabus.parts)
     try:
-        parts = selected_markers(options.parts or (" or ".join(known) if options.only else DEFAULTS.parts), known)
+        parts = selected_markers(options.parts or (" or ".join(known) if options.only else grading.parts), known)
     except SyntaxError as e:
         raise GradingError(f"-m {options.parts!r}: {e}") from None
     if not parts:
@@ -243,9 +272,8 @@ def _gallery(options: argparse.Namespace) -> int:
         if options.mode:
             raise GradingError("--hunt always runs in virtual time: remove --real, --sim and --race")
         seeds = range(options.seed or 1, (options.seed or 1) + (options.trials or HUNTS))
-        gallery.hunt_gallery(gallery.select(parts, options.only), seeds, options.processes)
+        gallery.hunt_gallery(gallery.select(parts, options.only, grading), seeds, options.processes)
         return 0
-    grading = policy.read(None, lab="", trials=options.trials, seed=options.seed, mode=options.mode or "sim")
     return gallery.run_gallery(parts, grading, options.processes, options.only)
 
 
@@ -257,11 +285,12 @@ def _grade(options: argparse.Namespace) -> None:
         grading = replace(grading, seed=seed_of(options.out))
     grading = with_stored_rules(grading, options.out)
     out = options.out.absolute()
+    grading, notes_on_solutions = with_solution_outlines(grading, out)
     course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
     roster = load_roster(out, options.roster, options.groups)
     found, notes = read_class(options.submissions, out, roster, course_files, grading.syllabus.piece)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
-    grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), notes)
+    grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), [*notes_on_solutions, *notes])
 
 
 def _regrade(options: argparse.Namespace) -> None:
@@ -322,7 +351,7 @@ def _return(options: argparse.Namespace) -> None:
 
 
 def _handout(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
+    grading = _read_policy(options)
     names = collect(grading) if options.policy else {}
     described = grading if options.policy else None
     syllabus, part = grading.syllabus, options.part or ""
@@ -338,14 +367,14 @@ def _handout(options: argparse.Namespace) -> None:
 
 
 def _gradescope(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
+    grading = _read_policy(options)
     collect(grading)
     autograder.make_zip(options.file, grading, options.seconds, options.memory)
     print(f"{options.file}: upload it under Configure Autograder")
 
 
 def _classroom(options: argparse.Namespace) -> None:
-    grading = policy.read(options.policy, tests=options.tests, lab=options.lab)
+    grading = _read_policy(options)
     print("\n".join(make_classroom(options.folder, grading, collect(grading))))
 
 

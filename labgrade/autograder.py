@@ -31,11 +31,12 @@ from typing import Any
 
 import msgspec
 
+from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file, scratch_folder, stopping_on_signals
 from labgrade.base.selection import collect
-from labgrade.handout.lab_copy import TEMPLATES, write_autograder
+from labgrade.handout.lab_copy import TEMPLATES, copy_files, write_autograder
 from labgrade.results.publish import publish
 from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import Runner
@@ -54,19 +55,18 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
     try:
         with scratch_folder() as scratch:
-            lab = scratch / "lab"
-            write_autograder(lab)
+            write_autograder(scratch / "lab")
+            copy_files(grading.course_files(), scratch / "course")
+            check_not_revealed(grading, scratch, "the autograder")
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
                 for name in ("setup.sh", "run_autograder"):
                     runnable = zipfile.ZipInfo(name)
                     runnable.external_attr = 0o100755 << 16
                     whole.writestr(runnable, (TEMPLATES / name).read_bytes())
-                policy = asdict(grading.moved_to(Path()))
+                policy = asdict(grading.without_solutions().moved_to(Path()))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
                 whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
-                for name, path in grading.course_files().items():
-                    whole.write(path, f"course/{name}")
-                for path in sorted(path for path in lab.rglob("*") if path.is_file()):
+                for path in sorted(path for path in scratch.rglob("*") if path.is_file()):
                     whole.write(path, path.relative_to(scratch))
     except OSError as e:
         raise GradingError(f"{e.filename or file}: {e.strerror or e}") from None

@@ -19,6 +19,8 @@
     memory = 1024                         # MB for one server
     sandbox = "auto"                      # or "bwrap", "user", "none"
     tests = ["test_mine.py"]              # lab tests of your own, beside this file
+    solutions = {raft = "ours.py"}        # your own solution of each piece, by the name of pytest's option for it
+    broken = "broken"                     # a folder with your broken solutions, for the gallery
     assignment = "Raft, part 2A (4711)"   # its name in Canvas's gradebook, with its number
 
 Every key is optional. The key `confirm`, from earlier releases, adds that many trials of each test. `read` raises
@@ -94,6 +96,9 @@ class Grading:
     assignment: str = ""  # its name in Canvas's gradebook
     trusted: bool = False  # whether submissions may use the reference solutions, as the gallery does
     lab: str = ""  # the folder of an instructor's own lab, absolute; "" for the labs of this project
+    solutions: dict[str, str] = field(default_factory=dict)  # the course's own by Piece.key, absolute
+    broken: str = ""  # the folder with the course's broken solutions, absolute
+    solution_outlines: dict[str, list[str]] = field(default_factory=dict)  # to notice copies after `solutions` moved
 
     @property
     def syllabus(self) -> Syllabus:
@@ -114,6 +119,10 @@ class Grading:
         """Return the settings for a copy of the `course_files` in a folder."""
         tests = [str(folder / Path(test).name) for test in self.tests]
         return replace(self, tests=tests, lab=str(folder) if self.lab else "")
+
+    def without_solutions(self) -> Grading:
+        """Return the settings for a handout or an autograder, which must not tell where the solutions are."""
+        return replace(self, solutions={}, broken="", solution_outlines={})
 
     @property
     def limit(self) -> float:
@@ -156,7 +165,7 @@ class Grading:
         return {name: getattr(self, name) for name in names} | {"own_lab": own_lab.name if own_lab else None}
 
 
-KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_all")]
+KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_all", "solution_outlines")]
 HINTS = get_type_hints(Grading, include_extras=True)
 
 
@@ -168,6 +177,11 @@ def read(policy: Path | None, **given: Any) -> Grading:
     if policy is not None:
         values = {name: _converted(name, value, str(policy)) for name, value in _table(policy).items()}
         own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
+        values["solutions"] = {key: _beside(policy, name) for key, name in values.get("solutions", {}).items()}
+        if values.get("broken"):
+            values["broken"] = _beside(policy, values["broken"])
+            if policy.resolve().is_relative_to(Path(values["broken"]).resolve()):
+                raise GradingError(f"{policy}: broken takes a folder with only the broken solutions, not the policy's")
         if lab is None and "lab" in values:
             lab = policy.parent / values["lab"] if values["lab"] else ""
     given = {name: value for name, value in given.items() if value is not None}
@@ -182,7 +196,15 @@ def read(policy: Path | None, **given: Any) -> Grading:
         own_tests = [Path(os.path.abspath(test)) for test in own_tests]  # as the lab's folder is spelled
     _check_own_tests(own_tests, syllabus)
     values["tests"] = list(map(str, own_tests))
+    keys = [piece.key for piece in syllabus.pieces]
+    if unknown := values.get("solutions", {}).keys() - set(keys):
+        raise GradingError(f"{policy}: solutions has no key {min(unknown)}: write {' or '.join(keys)}")
     return _for_own_lab(values, syllabus.own_lab) if syllabus.own_lab else Grading(**values)
+
+
+def _beside(policy: Path, name: str) -> str:
+    """The absolute form of a path in a policy."""
+    return os.path.abspath(policy.parent / os.path.expanduser(name))
 
 
 def _lab_around(folder: Path) -> str:
@@ -225,6 +247,8 @@ def _converted(name: str, value: Any, source: str) -> Any:
         raise GradingError(f"{source}: [tool.labgrade] has no key {name}{instead}")
     hint = HINTS[name]
     choices = " or ".join(map(repr, get_args(hint))) if get_origin(hint) is Literal else ""
+    if name == "solutions":
+        choices = 'a table with a path for each piece, as in solutions = {KEY = "PATH"}'
     try:
         return msgspec.convert(value, hint)
     except msgspec.ValidationError as e:

@@ -51,6 +51,11 @@ class Syllabus:
         return self.first.subject
 
     @property
+    def pieces(self) -> list[Piece]:
+        """The piece that students write in each lab."""
+        return [lab.subject for lab in self.labs]
+
+    @property
     def title(self) -> str:
         """The name for the headings of pages."""
         return self.first.name if self.own_lab else f"{self.piece.name} lab"

@@ -1,7 +1,7 @@
 """The gallery: broken solutions, each with a mistake that students make, and the lab's test that catches it.
 
-Each is a file in `tests/harness/staff/solutions/broken/`, or for a later lab in `broken_services/`. A course puts its
-own into `tests/harness/staff/broken/`. This module reads the last paragraph of each docstring:
+Each is a file in `tests/harness/staff/solutions/broken/`, or for a later lab in `broken_services/`. A course has its
+own files or folders in the policy's folder `broken`. This module reads the last paragraph of each docstring:
 
     '''Half of the votes make a leader.
 
@@ -14,8 +14,8 @@ own into `tests/harness/staff/broken/`. This module reads the last paragraph of 
 
 `Caught by` names a test and its message, or a piece of it, with N for each number. There may be several such lines.
 `Rate` is the smallest share of the first test's trials that should fail with this message in virtual time. If the lab's
-own checks do not notice the bug, the docstring says `Caught by: nothing`, and why. Files whose names begin with `_` are
-shared by several bugs.
+own checks do not notice the bug, the docstring says `Caught by: nothing`, and why. If the docstring names only the
+part, any of its tests should fail. Files whose names begin with `_` are shared by several bugs.
 """
 
 from __future__ import annotations
@@ -29,26 +29,29 @@ import statistics
 import sys
 import warnings
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from labgrade.base.course_solutions import copy_solution
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import GALLERY, HARNESS_TESTS
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
+from labgrade.base.selection import collect
 from labgrade.running.batch import open_batch
 from labgrade.running.progress import run
-from labgrade.store.grades_folder import GradesFolder
+from labgrade.store.grades_folder import GradesFolder, disk_errors
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
-from labrun.labs import PARTS
+from labrun.labs import DEFAULT_LAB, PARTS
+from labrun.labs.record import Piece
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
@@ -58,7 +61,7 @@ IMPROBABLE = 0.01  # a result that is less probable than this contradicts the do
 SELDOM = 0.05  # the share of a test's trials that may fail although the docstring says `Caught by: nothing`
 MAX_SCENARIOS = 3000  # of one hunt
 HOPELESS = 2  # a bug that so many hunts do not find is not hunted again
-OWN_FOLDERS = ("broken", "staff/broken", "staff/broken_services")  # where courses put their own files
+OWN_FOLDERS = ("broken", "staff/broken", "staff/broken_services")  # for courses without the key `broken`
 FOLDERS = (GALLERY, GALLERY.with_name("broken_services"), *(HARNESS_TESTS / folder for folder in OWN_FOLDERS))
 
 
@@ -69,6 +72,7 @@ class Bug:
     part: str
     caught_by: tuple[tuple[str, str], ...]  # test and message
     rate: float
+    is_for_any_test: bool = False  # whether its docstring leaves open which test catches it
 
     @property
     def test(self) -> str:
@@ -81,30 +85,49 @@ class Bug:
         return any(known in general for test, known in self.caught_by if test == self.test)
 
 
-def bugs(*folders: Path) -> list[Bug]:
-    """The bugs in some folders, by default the gallery's, by part and name. Raises GradingError."""
+def bugs(*folders: Path, parts: Collection[str] = PARTS) -> list[Bug]:
+    """The bugs in some folders, by default the gallery's, by part and name. Raises GradingError.
+
+    `parts` are those that a docstring may name.
+    """
     files: dict[str, Path] = {}
-    for path in (path for folder in folders or FOLDERS for path in folder.glob("[!_]*.py")):
-        if path.name in files:  # their results would have the same name
+    for path in (path for folder in folders or FOLDERS for path in folder.glob("[!_.]*")):
+        if not _python_files(path):
+            continue
+        if path.stem in files:  # their results would have the same name
             raise GradingError(f"{path}: the gallery has another {path.name}: rename yours")
-        files[path.name] = path
-    return sorted(map(_read_bug, files.values()), key=lambda bug: (bug.part, bug.name))
+        files[path.stem] = path
+    return sorted((_read_bug(path, parts) for path in files.values()), key=lambda bug: (bug.part, bug.name))
 
 
-def _read_bug(path: Path) -> Bug:
-    """Read a file's docstring, without executing the file. Raises GradingError."""
+def _python_files(path: Path) -> list[Path]:
+    """The Python files in a folder, or the file itself if it is one."""
+    if path.is_dir():
+        return sorted(path.rglob("*.py"))
+    return [path] if path.suffix == ".py" else []
+
+
+def _last_paragraph(file: Path) -> str:
+    """Read the end of a file's docstring, without executing the file. Raises GradingError."""
     try:
-        text = ast.get_docstring(ast.parse(path.read_bytes(), str(path))) or ""
-    except (SyntaxError, ValueError) as e:
-        raise GradingError(f"{path}: it is no Python file: {e}") from None
-    facts = text.rpartition("\n\n")[2]
-    part = re.search(rf"^Part: ({'|'.join(PARTS)})$", facts, re.MULTILINE)
-    caught = re.findall(r"^Caught by: (Test\w+): (.+)$", facts, re.MULTILINE)
+        text = ast.get_docstring(ast.parse(file.read_bytes(), str(file))) or ""
+    except (OSError, SyntaxError, ValueError) as e:
+        raise GradingError(f"{file}: it is no Python file: {e}") from None
+    return text.rpartition("\n\n")[2]
+
+
+def _read_bug(path: Path, parts: Collection[str]) -> Bug:
+    """Read the docstring of a file, or of a folder's first file that names a part. Raises GradingError."""
+    facts = next((text for text in map(_last_paragraph, _python_files(path)) if "Part: " in text), "")
+    part = re.search(rf"^Part: ({'|'.join(parts)})$", facts, re.MULTILINE)
+    caught = re.findall(r"^Caught by: ([Tt]est\S+): (.+)$", facts, re.MULTILINE)
     rate = re.search(r"^Rate: (\d+)%$", facts, re.MULTILINE)
     unseen = re.search(r"^Caught by: nothing$", facts, re.MULTILINE)
     if not part:
-        first = next(iter(PARTS))
+        first = next(iter(parts))
         raise GradingError(f"{path}: its docstring has no line 'Part: {first}' (or another part) in its last paragraph")
+    if not rate and "Caught by" not in facts:
+        return Bug(path.stem, path, part[1], (), 0.0, is_for_any_test=True)
     if bool(caught) == bool(unseen):
         raise GradingError(f"{path}: its docstring needs 'Caught by: TEST: MESSAGE', or 'Caught by: nothing'")
     if bool(caught) != bool(rate):
@@ -112,12 +135,18 @@ def _read_bug(path: Path) -> Bug:
     return Bug(path.stem, path, part[1], tuple(caught), int(rate[1]) / 100 if rate else 0.0)
 
 
-def select(parts: Sequence[str], only: Sequence[str] = ()) -> list[Bug]:
-    """The bugs of some parts. If `only` has names, just the bugs with these names. Raises GradingError."""
-    known = [bug for bug in bugs() if bug.part in parts]
-    unknown = set(only) - {bug.name for bug in known}
-    if unknown:
-        raise GradingError(f"there is no {min(unknown)} in the gallery of part {' and '.join(parts)} ({GALLERY})")
+def select(parts: Sequence[str], only: Sequence[str], grading: Grading) -> list[Bug]:
+    """The bugs of some parts: the course's, or else the lab's. Raises GradingError.
+
+    If `only` has names, just the bugs with these names.
+    """
+    folders = [Path(grading.broken)] if grading.broken else []
+    known = [bug for bug in bugs(*folders, parts=grading.syllabus.parts) if bug.part in parts]
+    gallery = f"the gallery of part {' and '.join(parts)} ({grading.broken or GALLERY})"
+    if unknown := set(only) - {bug.name for bug in known}:
+        raise GradingError(f"there is no {min(unknown)} in {gallery}")
+    if not known:
+        raise GradingError(f"there is no broken solution in {gallery}")
     return [bug for bug in known if not only or bug.name in only]
 
 
@@ -131,17 +160,19 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
     `grading` has the settings (its parts are ignored), and `only` names the bugs to run, all if empty. Returns 1 if a
     result contradicts a bug's docstring. Raises GradingError.
     """
-    selected = select(parts, only)
+    selected = select(parts, only, grading)
+    # With the policy's parts, because `collect` requires a test from each of the course's files
+    parts_of_tests = collect(replace(grading, parts=" or ".join([*{bug.part for bug in selected}, grading.parts])))
     wrong = 0
     for part in parts:
         of_part = [bug for bug in selected if bug.part == part]
         if not of_part:
             continue
-        submissions = [Submission(bug.path, bug.name, solution=bug.path.name, called=bug.path.name) for bug in of_part]
-        settings = replace(grading, parts=part, trusted=True, confirm=0)
-        with scratch_folder() as out:
-            with open_batch(GradesFolder(out), submissions, settings) as batch:
-                tests = batch.graded_class.tests
+        tests = {test: its_part for test, its_part in parts_of_tests.items() if its_part == part}
+        settings = replace(grading, parts=part, trusted=True, confirm=0, hunt=0)
+        with scratch_folder() as out, scratch_folder() as copies:
+            submissions = [_submission_of(bug, grading, copies / bug.name) for bug in of_part]
+            with open_batch(GradesFolder(out), submissions, settings, tests=tests) as batch:
                 for bug in of_part:
                     for test in dict(bug.caught_by).keys() - set(tests):
                         raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(tests)}")
@@ -156,11 +187,27 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
             rates = "".join(f"{_share(records.get(test, [])):5.0%}" for test in tests)
             share, most_frequent = _broken_rules([record for of_test in records.values() for record in of_test])
             contradiction = _contradiction(bug, records)
-            expected = bug.caught_by[0][1] if bug.caught_by else "not seen by the lab's checks"
+            expected = _describe_catch(bug, records)
             print(f"{bug.name.ljust(width)}{rates}{share:7.0%}  {contradiction or expected}{most_frequent}")
             wrong += contradiction != ""
     print(f"\n{wrong} results contradict the gallery" if wrong else "\nall as the gallery says")
     return 1 if wrong else 0
+
+
+def _submission_of(bug: Bug, grading: Grading, copy: Path) -> Submission:
+    """The submission that runs a bug. A course's bug runs in a `copy`, because the grader may add modules to it."""
+    piece, path = grading.syllabus.labs_with([bug.part])[0].subject, bug.path
+    if grading.broken:
+        with disk_errors(copy):
+            path = copy_solution(_locate(bug, piece), copy)
+    return Submission(path, bug.name, piece=grading.syllabus.piece, solution=path.name, called=bug.path.name)
+
+
+def _locate(bug: Bug, piece: Piece) -> locate.Solution:
+    try:
+        return locate.find(str(bug.path), bug.path.parent, piece)
+    except locate.SolutionError as e:
+        raise GradingError(str(e)) from None
 
 
 def _records(bug: Bug, graded: Graded) -> dict[str, list[Record]]:
@@ -178,8 +225,24 @@ def _share(records: Sequence[Record]) -> float:
     return sum(not record.passed for record in records) / len(records) if records else 0.0
 
 
+def _describe_catch(bug: Bug, records: dict[str, list[Record]]) -> str:
+    """The message with which a test catches the bug."""
+    if bug.is_for_any_test:
+        return next((record.message.partition("\n")[0] for record in _failures(records)), "")
+    return bug.caught_by[0][1] if bug.caught_by else "not seen by the lab's checks"
+
+
+def _failures(records: dict[str, list[Record]]) -> list[Record]:
+    return [record for of_test in records.values() for record in of_test if not record.passed]
+
+
 def _contradiction(bug: Bug, records: dict[str, list[Record]]) -> str:
     """How the results contradict the bug's docstring; "" if they do not."""
+    if bug.is_for_any_test:
+        failures = _failures(records)
+        if failures and all(record.cause == "import" for record in failures):
+            return f"DOES NOT START: {_describe_catch(bug, records)}"
+        return "" if failures else "MISSED: it passes every trial"
     if bug.caught_by:
         of_test = records.get(bug.test, [])
         caught = sum(not record.passed and bug.is_caught(record.message) for record in of_test)
@@ -230,7 +293,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
 
 
 def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
-    target = Target(Solutions.of(locate.find(str(bug.path), bug.path.parent)), bug.part)
+    target = Target(Solutions.of(_locate(bug, DEFAULT_LAB.subject)), bug.part)
     hunts: list[Found | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):

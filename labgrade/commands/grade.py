@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
+from labgrade.base.course_solutions import find_solution, named_pieces
+from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms.common import HandedInFile
 from labgrade.results.changes import read_scores
@@ -38,6 +40,7 @@ from labgrade.students.open_questions import open_question
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
+from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
 from labrpc.harness.wording import shown_path
 
@@ -74,6 +77,26 @@ def grade_class(
         table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
         print(*table, *return_grades(out, results, scores), sep="\n")
     print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
+
+
+def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[str]]:
+    """Add the outlines of the course's solutions, by which the grader notices copies. Return notes, too.
+
+    If a solution is gone since the grading in `out` began, its stored outlines count. Raises GradingError.
+    """
+    before = Grading()
+    with suppress(GradingError):
+        before, _ = read_grading(out)
+    outlines, notes = {}, []
+    for piece in named_pieces(grading):
+        try:
+            outlines[piece.key] = outlines_of_solution(find_solution(grading, piece))
+        except GradingError as e:
+            if piece.key not in before.solution_outlines:
+                raise
+            outlines[piece.key] = before.solution_outlines[piece.key]
+            notes.append(f"{e}. The grader goes on, and still notices copies of this {piece.name}")
+    return replace(grading, solution_outlines=outlines), notes
 
 
 def return_class(

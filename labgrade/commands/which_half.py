@@ -1,28 +1,30 @@
 """`explain --which-half`: run failed tests again with one piece of a submission, and the references for the others.
 
-The submission can read the reference in these runs. So only seeds are shown, and nothing that the runs write is kept.
+The course's own solutions take the place of the lab's references. The submission can read them in these runs. So only
+seeds are shown, and nothing that the runs write is kept.
 """
 
 from __future__ import annotations
 
 import functools
-import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from labgrade.base.course_solutions import copy_solution, find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
-from labgrade.submissions.pieces import entry_files, folders_with
+from labgrade.submissions.pieces import folders_with
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Run
-from labrun.labs.record import Lab, Piece
+from labrun.labs.record import Piece
+from labrun.solution.locate import Solution
 from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces
 
@@ -45,25 +47,35 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
             raise GradingError(f"--which-half does not apply to {last.name}, whose solution has one piece")
         yield f"--which-half: {name} has failed no trial of {test or last.name} with a {last.subject.name}"
         return
+    try:
+        solutions = [find_solution(grading, piece) for piece in grading.syllabus.pieces]
+    except GradingError as e:
+        raise GradingError(f"{e}. If it has moved, correct the policy, and run `grade` again") from None
     processes = Processes(replace(grading, mode="sim"), out)
     for key in first_failures.values():
         try:
             with disk_errors(out):
-                first_failure_of = functools.partial(_first_failure_of, processes, submission, tests, key)
-                verdict = compare_pieces(labs[key.test], first_failure_of)
+                first_failure_of = functools.partial(_first_failure_of, processes, submission, solutions, tests, key)
+                verdict = compare_pieces(labs[key.test], first_failure_of, named_pieces(grading))
         except Refused as e:
             raise GradingError(str(e)) from None
         yield f"{key.test}: {verdict}"
 
 
 def _first_failure_of(
-    processes: Processes, submission: Submission, tests: Mapping[str, str], first: Key, half: Piece
+    processes: Processes,
+    submission: Submission,
+    solutions: Sequence[Solution],
+    tests: Mapping[str, str],
+    first: Key,
+    half: Piece,
 ) -> int | None:
     """Run trials from `first` on with one half of the submission. Return the first seed that fails, or None."""
     keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
     with scratch_folder() as copy, scratch_folder() as results:
         take(submission, copy)
-        mixed = _replace_others(submission, copy, processes.grading.lab_of(first.test, tests[first.test]), half)
+        others = set(processes.grading.lab_of(first.test, tests[first.test]).pieces) - {half}
+        mixed = _replace_others(submission, copy, [solution for solution in solutions if solution.piece in others])
         run = Run(results / "run")
         block = Block(Graded(mixed, results), "trials", keys, tests)
         with processes.start(block, copy, run, ["-x"], subprocess.DEVNULL) as p:
@@ -73,28 +85,17 @@ def _first_failure_of(
     return next((processes.grading.seed + key.trial for key in keys if key not in passed), None)
 
 
-def _replace_others(submission: Submission, copy: Path, lab: Lab, kept: Piece) -> Submission:
-    """Put the references for all other pieces into the copy of a submission. Return the submission that runs them."""
+def _replace_others(submission: Submission, copy: Path, others: Sequence[Solution]) -> Submission:
+    """Put solutions of some pieces into the copy of a submission. Return the submission that runs them."""
     root = copy / submission.solution.partition("/")[0]
     if not root.is_dir():
-        raise Refused(f"{submission.name} is a single file, so it has no {lab.subject.name}")
-    for piece in lab.pieces:
-        if piece == kept:
-            continue
+        raise Refused(f"{submission.name} is a single file, so it has no two halves")
+    for other in others:
+        piece, to = other.piece, Path(tempfile.mkdtemp(prefix="reference_", dir=root))
         if piece == submission.piece:
-            solution = _add_reference(lab, piece, root) / Path(piece.main_file).name
-            submission = replace(submission, solution=solution.relative_to(copy).as_posix())
+            submission = replace(submission, solution=copy_solution(other, to).relative_to(copy).as_posix())
         else:
             for folder in list(folders_with(piece, root)):
-                (folder / entry_files(piece)[-1]).unlink()  # so that the grader no longer finds the piece there
-            _add_reference(lab, piece, root)
+                (folder / piece.entry_files[-1]).unlink()  # so that the grader no longer finds the piece there
+            copy_solution(other, to)
     return submission
-
-
-def _add_reference(lab: Lab, piece: Piece, root: Path) -> Path:
-    """Copy the reference solution of a piece into a new folder below `root`, and return this folder."""
-    folder = Path(tempfile.mkdtemp(prefix="reference_", dir=root))
-    folder.chmod(0o755)  # the submission may run as another user
-    for file in (lab.home / file.reference for file in piece.files):
-        Path(shutil.copyfile(file, folder / file.name)).chmod(0o644)
-    return folder

@@ -34,7 +34,8 @@ def make_classroom(folder: Path, grading: Grading, names: Mapping[str, str]) -> 
         shutil.copyfile(WORKFLOW / "grade.yml", github / "workflows" / "grade.yml")
         shutil.copyfile(WORKFLOW / "grade.py", github / "grade.py")
         points = {name: grading.worth(name) for name in names}
-        policy = asdict(replace(grading, trials=grading.all_trials, confirm=0, points=points, tests=[], lab=""))
+        public = grading.without_solutions()
+        policy = asdict(replace(public, trials=grading.all_trials, confirm=0, points=points, tests=[], lab=""))
         policy["limit"] = grading.limit
         # Without paths, pytest would decide by its own rule whether `parts` includes a later lab.
         files = [file.relative_to(syllabus.first.tests).as_posix() for file in files_of_lab(grading)]

@@ -19,6 +19,7 @@ from pathlib import Path
 
 import msgspec
 
+from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import given_modules, public_files
 from labgrade.base.paths import DOCS, HARNESS_TESTS
@@ -73,7 +74,9 @@ class Handout:
         if destination.exists() and (not destination.is_dir() or any(destination.iterdir())):
             raise GradingError(f"{destination} exists already: name a new folder")
         try:
-            self._write(destination)
+            with scratch_folder() as scratch:
+                self._write(scratch / "lab")
+                shutil.copytree(scratch / "lab", destination, dirs_exist_ok=True)
         except OSError as e:
             raise GradingError(f"cannot write the handout: {e}") from None
         first, last = self.parts[0], self.parts[-1]
@@ -139,6 +142,8 @@ class Handout:
         for name, template in ((".gitignore", "gitignore.in"), ("conftest.py", "conftest.py.in")):
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
+        if self.grading:
+            check_not_revealed(self.grading, to, "the handout")
         files = _digests(to, omit=self._solution_files)
         manifest = {"lab": lab_version(), "files": files, "tests": digests_of_tests(), "grading": asdict(rules)}
         (to / self._manifest).write_text(json.dumps(manifest, indent=1))

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from labgrade.base import paths
+from labgrade.base.course_solutions import secret_files
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import given_modules, private_files
 from labgrade.base.policy import Grading
@@ -48,7 +49,7 @@ class Processes:
         syllabus, own_tests = grading.syllabus, list(map(Path, grading.tests))
         libraries = paths.additional_libraries()
         readable = [*labs, *syllabus.test_files, *own_tests, *libraries]
-        hidden = [*(HOME / file for file in SOLUTIONS), *paths.STAFF_FOLDERS]
+        hidden = [*(HOME / file for file in SOLUTIONS), *paths.STAFF_FOLDERS, *secret_files(grading)]
         self._given_modules: dict[str, Path] = {}
         if syllabus.own_lab:
             hidden += private_files(syllabus.own_lab, own_tests)
@@ -116,7 +117,7 @@ class Processes:
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             f"--extended-rules={g.extended_rules}",
             *options,
-            *_choose_solutions(lab, solution, copy, trusted=g.trusted),
+            *_choose_solutions(g, lab, solution, copy),
             f"--timeout={0 if virtual else g.limit_of(stage)}",
         ]
         return (self._no_sandbox if judge else self._sandbox).start(
@@ -130,12 +131,13 @@ class Processes:
         )
 
 
-def _choose_solutions(lab: Lab, solution: str, copy: Path, *, trusted: bool) -> list[str]:
+def _choose_solutions(g: Grading, lab: Lab, solution: str, copy: Path) -> list[str]:
     """Return the options that name the pieces of a submission. Raises Refused.
 
-    A trusted solution is the lab's subject, and runs on the references for the other pieces.
+    A trusted solution is the lab's subject, and runs on the course's solutions or the references for the other pieces.
     """
-    if trusted:
-        return [f"{lab.subject.option}={solution}"]
+    if g.trusted:
+        bases = [f"{piece.option}={g.solutions[piece.key]}" for piece in lab.pieces[:-1] if piece.key in g.solutions]
+        return [*bases, f"{lab.subject.option}={solution}"]
     first, *later = lab.pieces
     return [*(f"{piece.option}={find_piece(piece, lab, copy)}" for piece in later), f"{first.option}={solution}"]

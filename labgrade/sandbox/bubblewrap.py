@@ -53,10 +53,8 @@ def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
         options += ["--ro-bind-try", path, path]
     for path in DEVICES:
         options += ["--dev-bind", path, path]
-    for path in files.hidden:
-        if os.path.exists(path) and any(path.startswith(f"{shown}/") for shown in files.shown):
-            empty = ["--tmpfs", path, "--remount-ro", path]
-            options += empty if os.path.isdir(path) else ["--ro-bind", "/dev/null", path]
+    for path in files.hidden_in_shown:
+        options += ["--tmpfs", path, "--remount-ro", path] if os.path.isdir(path) else ["--ro-bind", "/dev/null", path]
     if job.copy:
         options += ["--ro-bind", str(job.copy), ORIGINAL, *tmpfs(str(job.copy), job.limits.folder_size)]
     if job.writable:

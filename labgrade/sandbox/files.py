@@ -25,7 +25,18 @@ class VisibleFiles:
 
     def __init__(self, python: str, readable: Sequence[str], hidden: Sequence[str]) -> None:
         self.shown = [*SYSTEM, *_folders_of_python(python), *readable]
-        self.hidden = [found for path in hidden for found in _with_bytecode(Path(path))]
+        names = dict.fromkeys(name for path in hidden for name in (path, os.path.realpath(path)))
+        self.hidden = list(dict.fromkeys(os.path.realpath(found) for name in names for found in _with_bytecode(name)))
+
+    @functools.cached_property
+    def hidden_in_shown(self) -> list[str]:
+        """The existing hidden paths, as they are called below each shown folder, which may be a symbolic link."""
+        found = []
+        for shown in self.shown:
+            real = os.path.realpath(shown)
+            found += [shown + path.removeprefix(real) for path in self.hidden if path.startswith(f"{real}/")]
+        outermost = [path for path in found if not any(path.startswith(f"{other}/") for other in found)]
+        return list(filter(os.path.exists, dict.fromkeys(outermost)))
 
     def without_hidden(self) -> tuple[list[str], list[str]]:
         """Return the largest shown files and folders without hidden files, and the folders with hidden files in them.
@@ -33,13 +44,12 @@ class VisibleFiles:
         The result has no symbolic links: Landlock would grant a link's target, such as lib for lib64, as a whole.
         """
         visible, partly_hidden = [], []
-        hidden = [os.path.realpath(path) for path in self.hidden]
         todo = [os.path.realpath(path) for path in self.shown]
         while todo:
             path = todo.pop()
-            if path in hidden:
+            if path in self.hidden:
                 continue
-            if any(other.startswith(f"{path.rstrip('/')}/") for other in hidden):
+            if any(other.startswith(f"{path.rstrip('/')}/") for other in self.hidden):
                 partly_hidden.append(path)
                 todo += [entry.path for entry in os.scandir(path) if not entry.is_symlink()]
             else:
@@ -72,8 +82,9 @@ def _folders_of_python(executable: str) -> list[str]:
     return list(dict.fromkeys(found.stdout.splitlines()))
 
 
-def _with_bytecode(path: Path) -> Iterator[str]:
+def _with_bytecode(name: str) -> Iterator[str]:
     """Yield a hidden path and its compiled files."""
-    yield str(path)
+    yield name
+    path = Path(name)
     if path.suffix == ".py":
         yield from map(str, path.parent.glob(f"__pycache__/{glob.escape(path.stem)}.*.pyc"))

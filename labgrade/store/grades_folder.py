@@ -84,6 +84,11 @@ def seed_of(out: Path) -> int:
     """The seed of the grading that has been started in `out`, or else a new one."""
     with contextlib.suppress(GradingError, KeyError):
         return old_releases.stored_seed(read_settings(out))
+    return draw_seed()
+
+
+def draw_seed() -> int:
+    """A seed for a grading whose policy has none."""
     return random.SystemRandom().randrange(1, 2**31)
 
 

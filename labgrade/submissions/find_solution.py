@@ -5,9 +5,10 @@ from __future__ import annotations
 import contextlib
 import posixpath
 import sys
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
+from labgrade.submissions.pieces import folders_with
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
 from labrpc.harness.wording import listed, one_line
@@ -91,9 +92,9 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
     parent, file = posixpath.split(name)
     outlines = []
     with contextlib.suppress(TooMuchSource):  # the files beside it may be too large to be parsed
-        for other in folder.python:
-            if posixpath.dirname(other) == parent:
-                outlines.append(_outline(folder.source(other)))
+        beside = [other for other in folder.python if posixpath.dirname(other) == parent]
+        for other in dict.fromkeys([*beside, *_files_of_later_pieces(copy)]):
+            outlines.append(_outline(folder.source(other)))
     for module in sorted(folder.source(name).imports & ((LAB - _YIELDING) | sys.stdlib_module_names)):
         namesake = posixpath.join(parent, f"{module}.py")
         if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
@@ -103,6 +104,15 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
     solution = f"{copy.root.name}/{path}".rstrip("/")
     called = _path_in_lab(copy, path, folder.source(name)) or "."
     return Choice(solution, called, f"{one_line(name)} in {copy.label}{how}", tuple(outlines))
+
+
+def _files_of_later_pieces(copy: Copy) -> list[str]:
+    """The files of a copy that students write in the labs that build on its piece."""
+    files = []
+    for piece in (lab.subject for lab in LABS if copy.piece in lab.pieces[:-1]):
+        for folder in folders_with(piece, copy.root):
+            files += [(folder / Path(file.reference).name).relative_to(copy.root).as_posix() for file in piece.files]
+    return [name for name in files if name in copy.files]
 
 
 def _path_in_lab(copy: Copy, path: str, source: Source) -> str:

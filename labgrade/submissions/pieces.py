@@ -11,14 +11,9 @@ from labrpc.harness.wording import joined
 from labrun.labs.record import Lab, Piece
 
 
-def entry_files(piece: Piece) -> list[str]:
-    """The names of the files with the entry points of a piece that has several files."""
-    return [Path(piece.main_file).name, *(f"{entry.module}.py" for entry in piece.entry_points if entry.module)]
-
-
 def folders_with(piece: Piece, copy: Path) -> Iterator[Path]:
     """Yield the folders of a copy that contain all entry files of a piece."""
-    main, *others = entry_files(piece)
+    main, *others = piece.entry_files
     for file in sorted(copy.rglob(main)):
         if all(file.with_name(name).exists() for name in others):
             yield file.parent
@@ -28,7 +23,7 @@ def find_piece(piece: Piece, lab: Lab, copy: Path) -> Path:
     """Return the folder with a later piece of a lab, relative to the copy. Raises Refused."""
     folder = next(folders_with(piece, copy), None)
     if folder is None:
-        files = joined(f"a {name}" for name in entry_files(piece))
+        files = joined(f"a {name}" for name in piece.entry_files)
         raise Refused(f"there is no folder with {files}: hand in your {piece.name} with your {lab.pieces[0].name}")
     return folder.relative_to(copy)
 

@@ -9,14 +9,17 @@ from __future__ import annotations
 import ast
 import contextlib
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
+from labgrade.base.course_solutions import files_of
 from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
+from labrun.solution.locate import Solution
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
 REFERENCE = "the lab's reference solution"
+OF_COURSE = "the course's solution"
 CLASSES_OF_LAB = {
     *("Checks", "Delays", "LabFailure", "LeakWarning", "LocksAtLine", "RaftWithoutKill"),
     *("Services", "SnapshotRaft", "Stacks", "Trial", "Unread"),
@@ -53,13 +56,33 @@ def _outlines_of(files: Iterable[Path]) -> Iterator[str]:
             yield outline(ast.parse(file.read_bytes()))
 
 
-def alike(outlines: Mapping[str, Iterable[str]], syllabus: Syllabus) -> list[list[str]]:
-    """Groups of submissions that share a file, from the outlines of each submission's files. Raises GradingError."""
-    home, main = syllabus.first.home, syllabus.piece.files[0]
-    given = set()
-    if lab := syllabus.own_lab:
-        given = set(_outlines_of(file for file in public_files(lab).values() if file.suffix == ".py"))
-    sharing = {digest: [REFERENCE] for digest in _outlines_of([home / main.reference])}
+def outlines_of_solution(solution: Solution) -> list[str]:
+    """The outlines of the files of a course's solution."""
+    return list(filter(None, _outlines_of(files_of(solution))))
+
+
+def alike(
+    outlines: Mapping[str, Iterable[str]],
+    syllabus: Syllabus,
+    of_course: Iterable[Iterable[str]] = (),
+    parts: Collection[str] = (),
+) -> list[list[str]]:
+    """Groups of submissions that share a file, from the outlines of each submission's files. Raises GradingError.
+
+    `of_course` are the outlines of each of the course's solutions. The reference of a later lab is evidence only if the
+    graded `parts` include that lab, because a clone of this project contains it.
+    """
+    given: set[str] = set()
+    if own_lab := syllabus.own_lab:
+        given.update(_outlines_of(file for file in public_files(own_lab).values() if file.suffix == ".py"))
+    sharing: dict[str, list[str]] = {}
+    for lab in syllabus.labs:
+        references = _outlines_of(lab.home / file.reference for file in lab.subject.files)
+        if lab is syllabus.first or lab in syllabus.labs_with(parts):
+            sharing |= {digest: [REFERENCE] for digest in references}
+        else:
+            given.update(references)
+    sharing |= {digest: [OF_COURSE] for solution in of_course for digest in solution}
     for name, own in outlines.items():
         for digest in dict.fromkeys(own):
             if digest and digest not in given:

@@ -95,6 +95,17 @@ class Piece:
         return self.files[0].reference
 
     @property
+    def key(self) -> str:
+        """Its name in a policy's `solutions`."""
+        return self.option.removeprefix("--")
+
+    @property
+    def entry_files(self) -> list[str]:
+        """The names of the files with its entry points, if it has several files."""
+        modules = [f"{entry.module}.py" for entry in self.entry_points if entry.module]
+        return [posixpath.basename(self.main_file), *modules]
+
+    @property
     def is_one_file(self) -> bool:
         return len(self.files) == 1
 

@@ -6,7 +6,7 @@ Other code makes another schedule, so each combination runs with several seeds.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from labrpc.harness.wording import joined
 from labrun.labs.record import Lab, Piece
@@ -14,11 +14,11 @@ from labrun.labs.record import Lab, Piece
 TRIALS = 5  # of each combination, unless an earlier one fails
 
 
-def compare_pieces(lab: Lab, first_failure: Callable[[Piece], int | None]) -> str:
+def compare_pieces(lab: Lab, first_failure: Callable[[Piece], int | None], of_course: Collection[Piece] = ()) -> str:
     """Say which piece makes the difference, in one line.
 
     `first_failure` runs up to TRIALS trials with the user's solution of one piece, and returns the seed of the first
-    one that fails, or None.
+    one that fails, or None. For the pieces `of_course`, it uses a course's solutions in place of the references.
     """
     seeds = {piece: first_failure(piece) for piece in lab.pieces}
     failing = [f"the {piece.name}" for piece, seed in seeds.items() if seed is not None]
@@ -28,15 +28,16 @@ def compare_pieces(lab: Lab, first_failure: Callable[[Piece], int | None]) -> st
         verdict = f"{failing[0]} makes the difference"
     else:
         verdict = "both halves fail" if len(seeds) == 2 else f"{joined(failing)} fail"
-    results = [f"{_describe_combination(lab, piece)} {_result(seed)}" for piece, seed in seeds.items()]
+    results = [f"{_describe_combination(lab, piece, of_course)} {_result(seed)}" for piece, seed in seeds.items()]
     return f"{verdict}: {', '.join(results[:-1])}, and {results[-1]}"
 
 
-def _describe_combination(lab: Lab, piece: Piece) -> str:
+def _describe_combination(lab: Lab, piece: Piece, of_course: Collection[Piece]) -> str:
     """Such as "your Raft under the reference service"."""
     place = lab.pieces.index(piece)
     sides = {"on": lab.pieces[:place], "under": lab.pieces[place + 1 :]}
-    others = [f"{word} the reference {joined(other.name for other in side)}" for word, side in sides.items() if side]
+    whose = {other: "the course's" if other in of_course else "the reference" for other in lab.pieces}
+    others = [f"{word} {whose[other]} {other.name}" for word, side in sides.items() for other in side]
     return f"your {piece.name} {joined(others)}"
 
 

@@ -1,0 +1,116 @@
+"""`verify`: show that the course's solution gets full points under a policy, and that the skeleton does not.
+
+Both are graded as submissions are: with the policy's tests, trials, hunts, limits and sandbox.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from labgrade.base.course_solutions import copy_solution, find_solution
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.scratch import scratch_folder
+from labgrade.base.selection import collect
+from labgrade.results.grades import Grade, could_not_be_graded, grade, is_finished
+from labgrade.results.texts import closing_table, describe_test, first_failure
+from labgrade.running.batch import open_batch
+from labgrade.running.progress import run
+from labgrade.store.grades_folder import GradesFolder, disk_errors
+from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import listed, shown_path
+from labrun.labs.record import Piece
+
+SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
+
+
+def verify(grading: Grading, processes: int) -> int:
+    """Grade both, and print the results. Return 1 if one of them is not as it should be. Raises GradingError."""
+    tests = collect(grading)
+    labs = [grading.lab_of(test, part) for test, part in tests.items()]
+    pieces, subjects = max((lab.pieces for lab in labs), key=len), {lab.subject for lab in labs}
+    places = {piece: _place_of(grading, piece) for piece in pieces}
+    for piece, place in places.items():
+        whose = "the course's" if piece.key in grading.solutions else "the lab's"
+        print(f"{whose} {piece.name}: {place}")
+    with scratch_folder() as copies, scratch_folder() as out:
+        with disk_errors(copies):
+            submissions = [_assemble(grading, copies / SOLUTION, pieces)]
+            if all(piece.files[0].skeleton for piece in subjects):
+                submissions.append(_assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
+        with open_batch(GradesFolder(out), submissions, grading, tests=tests) as batch:
+            print(*batch.news(), sep="\n", flush=True)
+            run(batch, processes)
+            solution, *skeletons = grades = [grade(batch.graded_class, graded) for graded in batch.graded]
+    print(*closing_table(grades, grading, tests), sep="\n")
+    print(*_describe_losses(solution, grading.rule), sep="\n")
+    verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
+    for is_right, text in verdicts:
+        print(f"{'ok' if is_right else 'WRONG'}: {text}")
+    if not skeletons:
+        print("not checked: the lab has no skeleton")
+    return 0 if all(is_right for is_right, _ in verdicts) else 1
+
+
+def _place_of(grading: Grading, piece: Piece) -> str:
+    """The value of a piece's option that names the course's solution."""
+    solution = find_solution(grading, piece)
+    return shown_path(solution.place if piece.is_one_file else solution.root)
+
+
+def _assemble(grading: Grading, folder: Path, pieces: Sequence[Piece], skeletons: Collection[Piece] = ()) -> Submission:
+    """Write a submission with the course's solutions of some pieces, but with the skeleton for `skeletons`."""
+    places = [
+        _copy_skeleton(grading, piece, folder / piece.key)
+        if piece in skeletons
+        else copy_solution(find_solution(grading, piece), folder / piece.key)
+        for piece in pieces
+    ]
+    submission = Submission(folder, folder.name, piece=pieces[0], called=_place_of(grading, pieces[0]))
+    return replace(submission, solution=places[0].relative_to(folder.parent).as_posix())
+
+
+def _copy_skeleton(grading: Grading, piece: Piece, to: Path) -> Path:
+    """Copy a piece's skeleton to its place in a handout, and return its main file."""
+    for file in piece.files:
+        (to / file.reference).parent.mkdir(parents=True, exist_ok=True)
+        try:
+            shutil.copyfile(grading.syllabus.first.home / file.skeleton, to / file.reference)
+        except FileNotFoundError:
+            raise GradingError(f"the lab has lost its skeleton {file.skeleton}: install it again") from None
+    return to / piece.main_file
+
+
+def _describe_losses(g: Grade, rule: str) -> list[str]:
+    """The failures and remarks of the solution, between empty lines."""
+    lines = []
+    for t in g.tests:
+        if t.failures and not g.reason:
+            lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
+            lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
+    if g.look:
+        lines += ["", *(f"remark on the solution: {remark}" for remark in g.look)]
+    return [*lines, ""]
+
+
+def _judge_solution(g: Grade) -> tuple[bool, str]:
+    """Whether the solution's grade is as it should be, and a sentence that says so."""
+    if g.reason or not is_finished(g):
+        return False, f"the solution has no score: {g.reason or first_failure(g)}"
+    if g.score < g.max_score:
+        return False, f"the solution gets only {g.score:g} of {g.max_score:g} points"
+    return True, f"the solution gets all {g.max_score:g} points"
+
+
+def _judge_skeleton(g: Grade) -> tuple[bool, str]:
+    """Whether the skeleton's grade is as it should be, and a sentence that says so."""
+    if could_not_be_graded(g) or not is_finished(g):
+        return False, f"the skeleton has no score: {g.reason or first_failure(g)}"
+    if g.score >= g.max_score:
+        return False, f"the skeleton gets all {g.max_score:g} points, so the tests ask for no work"
+    earning = [t.test for t in g.tests if t.score]
+    where = f", for {listed(earning)}" if earning else ""
+    return True, f"the skeleton gets {g.score:g} of {g.max_score:g} points{where}"
