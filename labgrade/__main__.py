@@ -21,6 +21,7 @@ if sys.platform == "win32":
 
 from labgrade import autograder
 from labgrade.base import policy
+from labgrade.base.container import Container
 from labgrade.base.course_solutions import check_solutions
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import READY_POLICIES
@@ -55,13 +56,14 @@ from labgrade.students.readings import NameReader
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.cores import usable_cores
-from labrun.labs import DEFAULT_LAB, PARTS
+from labrun.labs import DEFAULT_LAB
 from labrun.labs.own import FILE_NAME
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
-POLICY_FILE = f"a TOML file with the keys below, or a part for its ready policy: {', '.join(PARTS)}"
+READY = {file.stem: file for file in sorted(READY_POLICIES.glob("*.toml"))}
+POLICY_FILE = f"a TOML file with the keys below, or a ready policy: {', '.join(READY)}"
 OWN_LAB = f"the folder of a lab of your own (default: the {FILE_NAME} around the policy, or around this folder)"
 ROSTER = "the class list: Moodle's grading worksheet, Canvas's gradebook, or a table with names and IDs (kept in --out)"
 GROUPS = "a table with the students' groups, such as Canvas exports for a group set (kept in --out)"
@@ -177,12 +179,12 @@ def _parser() -> argparse.ArgumentParser:
     add("--part", help=f"its last part ({DEFAULT_LAB.parts[-1].name}, or the ready policy's; with --update, as before)")
     add("--without-harness-tests", dest="harness", action="store_false", help="leave out the tests of the harness")
     add("--update", action="store_true", help="update a student's folder to this lab, and keep the student's files")
+    _add_container(add)
+    add("--without-gradescope", dest="gradescope", action="store_false", help="do not mention Gradescope's limits")
 
     add = command(_gradescope, "make Gradescope's autograder (python -m pydoc labgrade.autograder)", policy=True)
     add("file", type=Path, metavar="FILE.zip", help="the file to write")
-    seconds, memory = autograder.SECONDS, autograder.MEMORY
-    add("--seconds", type=_at_least_one, default=seconds, metavar="S", help=f"the container's time limit ({seconds})")
-    add("--memory", type=_at_least_one, default=memory, metavar="MB", help=f"the container's memory ({memory})")
+    _add_container(add)
 
     add = command(_classroom, "make a template repository for GitHub that scores each push", policy=True)
     add("folder", type=Path, metavar="DIR", help="a new folder")
@@ -200,6 +202,12 @@ def _add_common(add: Callable[..., Any]) -> None:
 
 def _add_processes(add: Callable[..., Any]) -> None:
     add("-n", dest="processes", type=_at_least_one, default=usable_cores(), metavar="N", help="processes at once")
+
+
+def _add_container(add: Callable[..., Any]) -> None:
+    seconds, memory = Container.seconds, Container.memory
+    add("--seconds", type=_at_least_one, default=seconds, metavar="S", help=f"Gradescope's time limit ({seconds})")
+    add("--memory", type=_at_least_one, default=memory, metavar="MB", help=f"Gradescope's memory ({memory})")
 
 
 def _add_class_list(add: Callable[..., Any]) -> None:
@@ -220,9 +228,9 @@ def _at_least_one(text: str) -> int:
 
 
 def _policy_file(text: str) -> Path:
-    """The file that --policy names. The name of a part means its ready policy, unless a file has that name."""
-    is_ready = text.upper() in PARTS and not Path(text).is_file()
-    return READY_POLICIES / f"{text.upper()}.toml" if is_ready else Path(text)
+    """The file that --policy names. The name of a ready policy means its file, unless a file has that name."""
+    ready = {name.lower(): file for name, file in READY.items()}
+    return Path(text) if Path(text).is_file() else ready.get(text.lower(), Path(text))
 
 
 def _test(text: str) -> str:
@@ -358,10 +366,11 @@ def _handout(options: argparse.Namespace) -> None:
     if part not in ("", *syllabus.parts):
         raise GradingError(f"--part {part}: the parts are {', '.join(syllabus.parts)}")
     if not part and options.policy and options.policy.parent == READY_POLICIES:
-        part = grading.parts
+        part = syllabus.in_order(names.values())[-1]
     elif not part and options.update:
         part = syllabus.first.parts[0].name  # an update removes no part
-    made = Handout(part, list(map(Path, grading.tests)), options.harness, described, names, syllabus)
+    container = Container(options.seconds, options.memory) if options.gradescope else None
+    made = Handout(part, list(map(Path, grading.tests)), options.harness, described, names, syllabus, container)
     lines = made.update(options.folder) if options.update else made.make(options.folder)
     print("\n".join(lines))
 
@@ -371,6 +380,8 @@ def _gradescope(options: argparse.Namespace) -> None:
     collect(grading)
     autograder.make_zip(options.file, grading, options.seconds, options.memory)
     print(f"{options.file}: upload it under Configure Autograder")
+    if Container(options.seconds, options.memory) != Container():
+        print(f"for these limits, make the handout with --seconds {options.seconds} --memory {options.memory}, too")
 
 
 def _classroom(options: argparse.Namespace) -> None:

@@ -31,6 +31,7 @@ from typing import Any
 
 import msgspec
 
+from labgrade.base.container import GRADER, MEMORY, SECONDS, SIDE_BY_SIDE, Container
 from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
@@ -44,11 +45,10 @@ from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.lateness import is_late_on_gradescope
 from labgrade.submissions.submission import look
 
-SECONDS, MEMORY = 600, 768  # Gradescope's defaults, in s and MB
+__all__ = ["GRADER", "MEMORY", "SECONDS", "SIDE_BY_SIDE", "main", "make_zip"]
+
 RESERVE = 0.07  # share of the time for starting and for writing results,
 MIN_RESERVE = 10.0  # but at least as many s
-GRADER = 128  # MB for the grader itself
-SIDE_BY_SIDE = 2  # trials in real time at once
 
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
@@ -96,18 +96,10 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     memory = int(os.environ.get("AUTOGRADER_MEMORY", container["memory"]))
     end = began + seconds - max(seconds * RESERVE, MIN_RESERVE)
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
-    policy = policy.moved_to(root / "source/course")
-    rest = max(memory - GRADER, GRADER)
-    at_once = 1 if policy.virtual("trials") else SIDE_BY_SIDE
-    policy = replace(policy, memory=min(policy.memory, rest), memory_in_all=rest // at_once)
+    policy = Container(seconds, memory).fit(policy.moved_to(root / "source/course"))
     (submission,) = look([root / "submission"], piece=policy.syllabus.piece)
     submission = replace(submission, late=is_late_on_gradescope(root / "submission_metadata.json"))
     tests = collect(policy)
-    if policy.virtual("trials"):
-        # Processor time: on half a processor, four tests may hang, and a slow solution can still pass.
-        policy = replace(policy, timeout=min(policy.limit, seconds / 10))
-    if policy.rule == "all":
-        policy = replace(policy, give_up=1)  # the test has lost its points, and the others need the time
     with scratch_folder() as out, open_batch(GradesFolder(out), [submission], policy, tests=tests) as batch:
         print(*batch.news(), sep="\n", flush=True)
         batch.run(Runner(batch.processes, side_by_side=SIDE_BY_SIDE), lambda: None, ["trials"], end)

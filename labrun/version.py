@@ -5,13 +5,15 @@ from __future__ import annotations
 import contextlib
 import functools
 import hashlib
-import importlib.metadata
 import json
 import os
 from pathlib import Path
 
 from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
 from labrun.labs import PARTS
+
+RELEASE = "1.2.0"
+"""pyproject.toml reads it here. An installation's metadata would be outdated after `git pull` or a handout's update."""
 
 
 @functools.cache
@@ -22,7 +24,7 @@ def lab_version() -> str:
     """
     files = {file.relative_to(HOME).as_posix(): _digest_of_text(file) for file in harness_files()}
     digest = hashlib.sha256(json.dumps([files, digests_of_tests()], sort_keys=True).encode()).hexdigest()
-    return f"{importlib.metadata.version('raft-lab')}+{digest[:12]}"
+    return f"{RELEASE}+{digest[:12]}"
 
 
 def digests_of_tests() -> dict[str, str]:

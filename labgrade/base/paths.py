@@ -18,7 +18,7 @@ DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
 STAFF_FOLDERS = [HOME / "labgrade", HARNESS_TESTS] if _IN_CHECKOUT else [HOME / "labgrade"]
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
-READY_POLICIES = HOME / "labgrade" / "policies"  # a file PART.toml for each part of this project's labs
+READY_POLICIES = HOME / "labgrade" / "policies"  # a file NAME.toml for each of them
 
 
 def lab_tests() -> list[Path]:

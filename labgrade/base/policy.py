@@ -270,8 +270,11 @@ def _table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
-def in_words(g: Grading, tests: Mapping[str, str]) -> str:
-    """Describe the policy to students, in Markdown. `tests` has the part of each graded test by its name."""
+def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
+    """Describe the policy to students, in Markdown.
+
+    `tests` has the part of each graded test by its name. `platform` is a paragraph about a platform's own limits.
+    """
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
     said = [f"Each test of {g.syllabus.in_words(tests.values())} has {counted(g.all_trials, 'trial')} {how}"]
@@ -299,4 +302,4 @@ def in_words(g: Grading, tests: Mapping[str, str]) -> str:
     said.append(f"A trial may take {g.limit:g} s of {seconds}, and a server {g.memory} MB of memory")
     cells = {test: test.replace("|", "\\|") for test in tests}
     rows = ["| test | points |", "| --- | --- |", *(f"| {cells[test]} | {g.worth(test):g} |" for test in tests)]
-    return "\n".join([". ".join(said) + ".", "", *rows])
+    return "\n\n".join(filter(None, [". ".join(said) + ".", platform, "\n".join(rows)]))

@@ -26,7 +26,7 @@ def make_classroom(folder: Path, grading: Grading, names: Mapping[str, str]) -> 
     of_lab = [part for name, part in names.items() if grading.lab_of(name, part).part(part)]
     syllabus = grading.syllabus
     last = next(reversed(syllabus.in_order(of_lab)), "")
-    handout = Handout(last, own, False, grading, names, syllabus)
+    handout = Handout(last, own, False, grading, names, syllabus, container=None)
     lines = handout.make(folder)
     try:
         github = folder / ".github"

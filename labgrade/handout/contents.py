@@ -19,6 +19,7 @@ from pathlib import Path
 
 import msgspec
 
+from labgrade.base.container import Container
 from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import given_modules, public_files
@@ -49,6 +50,7 @@ class Handout:
     grading: Grading | None = None  # described in the README
     names: Mapping[str, str] = field(default_factory=dict)  # the tests that `grading` selects, with their parts
     syllabus: Syllabus = field(default_factory=Syllabus)
+    container: Container | None = field(default_factory=Container)  # None if the course does not use Gradescope
 
     @property
     def parts(self) -> list[str]:
@@ -131,7 +133,7 @@ class Handout:
 
     def _write(self, to: Path, earlier: Rules | None = None) -> None:
         """Write the handout. Without a policy, its README has the rules of an `earlier` one."""
-        rules = Rules.of(self.grading, self.names) if self.grading else earlier or Rules()
+        rules = Rules.of(self.grading, self.names, self.container) if self.grading else earlier or Rules()
         if lab := self.syllabus.own_lab:
             self._write_own_lab(to, self._up_to_last_part(lab))
             readme = readme_of_own_lab(self.syllabus, self.parts, rules, TOOLS)

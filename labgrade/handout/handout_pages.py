@@ -1,13 +1,14 @@
 """Fit the manual's pages to a handout, in which students edit the lab's packages and need no option to name a file.
 
-Two kinds of comments mark the passages of a page that differ:
+Three kinds of comments mark the passages of a page that differ:
 
     <!-- not in a handout -->text for the repository<!-- end -->
     <!-- in a handout
     text that only a handout shows
     -->
+    <!-- with PART -->text that needs a part<!-- end -->
 
-A section with a heading such as `## Part NAME: subject` appears only in handouts that contain this part.
+A section whose heading names a part, and a row of a table that names one, appear only in handouts with this part.
 """
 
 from __future__ import annotations
@@ -22,7 +23,13 @@ _MAIN_FILE, _USUAL_NAME = DEFAULT_LAB.subject.main_file, DEFAULT_LAB.subject.usu
 _OWN_COPY = re.escape(f"my{_USUAL_NAME}")  # the manual's name for a student's file outside a handout
 
 LINK = re.compile(r"\[(?P<text>[^\]]+)\]\((?P<page>[\w-]+\.md)[^)]*\)")
-SECTION_OF_PART = re.compile(rf"(?sm)^## Part (?P<part>{'|'.join(PARTS)}):.*?(?=^## |\Z)")
+PART = re.compile(rf"({'|'.join(PARTS)})\b")  # also at the end of a test's name
+PASSAGES = (  # each needs the parts that its group `parts` names
+    re.compile(r"(?sm)^\n<!-- with (?P<parts>\w+) -->(?P<text>\n.*?)<!-- end -->\n"),  # paragraphs
+    re.compile(r"(?s)<!-- with (?P<parts>\w+) -->(?P<text>.*?)<!-- end -->"),  # a part of a paragraph
+    re.compile(r"(?sm)^(?P<text>## (?P<parts>[^\n]*).*?)(?=^## |\Z)"),  # a section
+    re.compile(r"(?m)^(?P<text>\|(?P<parts>.*)\n)"),  # a row
+)
 REPLACEMENTS = (  # regular expressions, in the order in which they are applied
     (r"(?sm)^<!-- not in a handout -->\n.*?<!-- end -->\n+", ""),  # paragraphs
     (r"(?s)<!-- not in a handout -->.*?<!-- end -->", ""),  # a part of a sentence
@@ -35,7 +42,14 @@ REPLACEMENTS = (  # regular expressions, in the order in which they are applied
 
 def for_handout(page: str, pages: Collection[str], parts: Collection[str] = PARTS) -> str:
     """Return a page as a handout with these `parts` has it. Links to pages outside of `pages` become plain text."""
-    page = SECTION_OF_PART.sub(lambda section: section[0] if section["part"] in parts else "", page).rstrip() + "\n"
+    page = only_parts(page, parts)
     for pattern, replacement in REPLACEMENTS:
         page = re.sub(pattern, replacement, page)
     return LINK.sub(lambda link: link[0] if link["page"] in pages else link["text"], page)
+
+
+def only_parts(page: str, parts: Collection[str]) -> str:
+    """Return a page without the passages about other parts."""
+    for passage in PASSAGES:
+        page = passage.sub(lambda found: found["text"] if set(PART.findall(found["parts"])) <= set(parts) else "", page)
+    return page.rstrip() + "\n"

@@ -11,6 +11,7 @@ from string import Template
 from labgrade.base.paths import lab_tests
 from labrun import HOME, PACKAGES, TESTS
 from labrun.lab_files import SOLUTIONS
+from labrun.version import RELEASE
 
 TEMPLATES = Path(__file__).parent / "templates"
 EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
@@ -43,7 +44,7 @@ def write_pyproject(to: Path, omit: tuple[str, ...] = (), packages: str = ".", t
     needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(omit)]
     text = fill_in(
         "pyproject.toml",
-        version=importlib.metadata.version("raft-lab"),
+        version=RELEASE,
         dependencies='", "'.join(needed),
         where=packages,
         packages='", "'.join(f"{name}*" for name in (*PACKAGES, "labgrade")),
@@ -54,7 +55,11 @@ def write_pyproject(to: Path, omit: tuple[str, ...] = (), packages: str = ".", t
 
 def fill_in(name: str, **values: str) -> str:
     """Return the text of a template with these values."""
-    return Template((TEMPLATES / f"{name}.in").read_text(encoding="utf-8")).substitute(values)
+    return Template(template(name)).substitute(values)
+
+
+def template(name: str) -> str:
+    return (TEMPLATES / f"{name}.in").read_text(encoding="utf-8")
 
 
 def copy_folder(folder: Path, to: Path) -> None:

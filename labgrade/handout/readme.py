@@ -6,14 +6,18 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from string import Template
 
+from labgrade.base.container import Container
 from labgrade.base.paths import DOCS
 from labgrade.base.policy import Grading, in_words
 from labgrade.base.syllabus import Syllabus
-from labgrade.handout.lab_copy import fill_in
+from labgrade.handout.handout_pages import only_parts
+from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
 from labrun.labs import with_parts
 from labrun.scoring import Policy
+from labrun.version import lab_version
 
 README = "README.md"
 GRADED = "## How you are graded"
@@ -39,11 +43,11 @@ class Rules:
     policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
 
     @classmethod
-    def of(cls, g: Grading, tests: Mapping[str, str]) -> Rules:
+    def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> Rules:
         points = {test: g.worth(test) for test in tests}
         hunt_cost = g.hunt_cost if g.hunt else 0
         policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.extended_rules == "count", dict(tests))
-        return cls(in_words(g, tests), list(tests), policy)
+        return cls(in_words(g, tests, container.in_words(g) if container else ""), list(tests), policy)
 
     @classmethod
     def in_readme(cls, folder: Path) -> Rules:
@@ -68,7 +72,8 @@ def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: Rules, *,
         for lab in syllabus.labs_with(parts)[1:]
     ]
     more = rules.section + (HARNESS.format(piece=syllabus.piece.name) if harness else "")
-    text = fill_in(README, hand_in_later="".join(hand_in), more=more, **_describe_parts(syllabus, parts, rules))
+    values = _describe_parts(syllabus, parts, rules) | {"hand_in_later": "".join(hand_in), "more": more}
+    text = Template(only_parts(template(README), parts)).substitute(values)
     pages = syllabus.pages_of(parts)
     return ROW_OF_PAGE.sub(lambda row: row[0] if row["page"] in pages else "", text)
 
@@ -106,12 +111,14 @@ def _section_of(page: Path, heading: str) -> str:
 
 
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
-    """The values of a template for the table of parts, and for the sentence that says which are graded."""
+    """The values of a template for the version, the table of parts, and the sentences that say which are graded."""
     rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part}` |" for part in parts]
     graded = "Your course tells you which parts are graded."
     if syllabus.in_order(rules.parts):
         graded = f"The tests of {syllabus.in_words(rules.parts)} are graded: see [How you are graded]"
         graded += "(#how-you-are-graded)."
+        if parts[0] not in rules.parts:
+            graded += f" Each part builds on those before it, so begin with part {parts[0]}."
         if later := [part for part in rules.parts if part in syllabus.parts and part not in parts]:
             graded += f" The lab's tests of {syllabus.in_words(later)} are not in this handout."
-    return {"parts": "\n".join(rows), "graded": graded}
+    return {"parts": "\n".join(rows), "graded": graded, "version": lab_version()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -23,6 +24,7 @@ from labgrade.results.grades import (
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Roster, Student
 from labrpc.harness.wording import counted, listed, shown_seeds
+from labrun.command_line import shell
 from labrun.labs.record import Piece
 from labrun.trials_table import table
 
@@ -38,11 +40,31 @@ def describe_test(t: TestGrade, rule: str) -> list[str]:
         lines += [f"    likely cause: {cause}" for cause in failure.causes]
         if failure.seeds:
             lines.append(f"    with {shown_seeds(failure.seeds)}")
-        if failure.repeat:
-            lines.append(f"    repeat with: {failure.repeat}")
-        if advice := how_to_get_facts(failure):
-            lines.append(f"    {advice}")
+        lines += [f"    {line}" for line in _how_to_repeat(failure)]
     return lines
+
+
+def _how_to_repeat(failure: Failure | HuntResult) -> list[str]:
+    commands = {"repeat with": failure.repeat, "on Windows": repeat_on_windows(failure)}
+    lines = [f"{title}: {command}" for title, command in commands.items() if command]
+    return [*lines, advice] if (advice := how_to_get_facts(failure)) else lines
+
+
+def repeat_on_windows(failure: Failure | HuntResult) -> str:
+    """The command that takes the place of the repeat command on Windows; "" if that one works there.
+
+    Without --isolate a seed gives another schedule, so in virtual time this command tries several seeds.
+    """
+    try:
+        words = shlex.split(failure.repeat)
+    except ValueError:  # the grader has shortened it
+        return ""
+    if "--isolate" in words:
+        words.remove("--isolate")
+        if "--sim" in words or "--race" in words:
+            words += ["--trials", "20", "-x"]
+    command = shell.join(words, windows=True)
+    return "" if command == failure.repeat else command
 
 
 def how_to_get_facts(failure: Failure | HuntResult) -> str:
@@ -121,7 +143,7 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
         return lines
     for found in g.hunted:
         lines += ["", hunt_summary(found), *(f"    {line}".rstrip() for line in found.story.splitlines())]
-        lines += [f"  {line}" for line in (f"repeat with: {found.repeat}", how_to_get_facts(found)) if line]
+        lines += [f"  {line}" for line in _how_to_repeat(found)]
     return lines
 
 

@@ -57,11 +57,15 @@ class CheckSession:
         if not self._selection and (HOME / MANIFEST).exists():
             config.option.markexpr = " or ".join(self._parts_of_handout())
 
-    def _parts_of_handout(self) -> list[str]:
-        """Return the parts that are graded, or all parts that the handout contains."""
+    def _contained_parts(self) -> list[str]:
+        """Return the parts whose tests the student has."""
         own = own_lab_around(self._config.rootpath)
         labs = [own] if own else LABS
-        contained = [part.name for lab in labs for part in lab.parts if (lab.tests / part.file).exists()]
+        return [part.name for lab in labs for part in lab.parts if (lab.tests / part.file).exists()]
+
+    def _parts_of_handout(self) -> list[str]:
+        """Return the parts that are graded, or all parts that the handout contains."""
+        contained = self._contained_parts()
         graded = set(self._policy.parts.values()) if self._policy else set()
         return [part for part in contained if part in graded] or contained
 
@@ -126,8 +130,8 @@ class CheckSession:
         last = next((part.name for part in reversed(parts) if part.name), "")
         names = [part.name for part in _lab_of(next(i for i in items if i.stash[TRIAL].part == last)).parts]
         later = names[names.index(last) + 1 :] if last in names else []
-        wanted = self._parts_of_handout()
-        return next((part for part in later if part in wanted), "")
+        needed = needed_parts(self._contained_parts(), self._parts_of_handout())
+        return next((part for part in later if part in needed), "")
 
     def _start(self, job: Job) -> Process:
         config, s = self._config, get_settings(self._config)
@@ -187,6 +191,11 @@ class CheckSession:
         height = shutil.get_terminal_size().lines - ROWS_AROUND
         for line in screen.lines(width, height):
             reporter.write_line(line)
+
+
+def needed_parts(parts: Sequence[str], graded: Sequence[str]) -> Sequence[str]:
+    """Return the parts that a student must write: a graded part builds on all parts before it."""
+    return parts[: max(map(parts.index, graded), default=-1) + 1]
 
 
 def _files_of_tests(selected: set[Path], root: Path) -> set[Path]:

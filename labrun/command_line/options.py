@@ -6,13 +6,15 @@ conftest.py files, and a name that is taken already is left to its owner.
 
 from __future__ import annotations
 
+import argparse
 import re
 from typing import Any, Literal, NamedTuple, get_args
 
 import pytest
 
 from labrun.command_line import pytest_internals
-from labrun.labs import PIECES, own
+from labrun.lab_files import has_references
+from labrun.labs import DEFAULT_LAB, LABS, PIECES, own
 
 PaperRules = Literal["off", "warn", "fail"]
 
@@ -163,7 +165,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--which-half": {
         **FLAG,
         "help": "for lab 3: run a failed test again with the reference Raft and with the reference service, and say "
-        "which of them makes the difference (not in a handout)",
+        "which of them makes the difference",
     },
     "--hunt": {
         "metavar": "T",
@@ -183,6 +185,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
 }
 
+EVERYDAY_OPTIONS = ("--sim", "--check", "--trials", "--seed", "--picture", DEFAULT_LAB.subject.option)
+"""The options that students need. `pytest --help` shows them first, in this order."""
+
 TAKEN_NAMES = pytest.StashKey[list[str]]()
 """The options that belong to another plugin or a conftest.py."""
 
@@ -190,10 +195,13 @@ TAKEN_NAMES = pytest.StashKey[list[str]]()
 def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
     """Add the options whose names are free, after all other plugins and conftest.py files have added theirs."""
     taken = pytest_internals.option_names(parser)
-    group = parser.getgroup("lab", "the lab")
-    for name, attributes in OPTIONS.items():
+    everyday = pytest_internals.first_group(parser, "everyday lab", "the lab: everyday options; -m PART selects a part")
+    others = parser.getgroup("lab", "the lab: more options")
+    unlisted = _options_without_use() if config.known_args_namespace.help else set()
+    for name in dict.fromkeys([*EVERYDAY_OPTIONS, *OPTIONS]):
         if name not in taken:
-            group.addoption(name, dest=_dest(name), **attributes)
+            attributes = OPTIONS[name] | {"help": argparse.SUPPRESS} if name in unlisted else OPTIONS[name]
+            (everyday if name in EVERYDAY_OPTIONS else others).addoption(name, dest=_dest(name), **attributes)
             pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
     pieces = [(p.setting, f"the default of {p.option}, relative to the ini file", "") for p in PIECES if p.setting]
@@ -203,6 +211,13 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
     is_in_lab = (config.rootpath / "labrun").is_dir()  # the lab's own ini file contains `timeout`
     if is_in_lab and not pytest_internals.has_ini_setting(parser, "timeout"):
         parser.addini("timeout", "has no effect, because pytest-timeout is not loaded", default="")
+
+
+def _options_without_use() -> set[str]:
+    """Return the options that a handout cannot use, because it lacks a lab's tests or the reference solutions."""
+    absent = [lab for lab in LABS[1:] if not (lab.tests / lab.parts[0].file).exists()]
+    options = {lab.subject.option for lab in absent}
+    return options if has_references() else options | {"--which-half"}
 
 
 def release_names(config: pytest.Config) -> None:

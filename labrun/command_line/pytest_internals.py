@@ -23,6 +23,18 @@ def option_names(parser: pytest.Parser) -> set[str]:
     return {name for group in groups for option in group.options for name in option.names()}
 
 
+def first_group(parser: pytest.Parser, name: str, title: str) -> pytest.OptionGroup:
+    """Add a group of options that --help shows before pytest's own."""
+    group = parser.getgroup(name, title)
+    parser._groups.remove(group)
+    parser._groups.insert(0, group)
+    if hasattr(group, "_arggroup"):  # pytest 9 has made argparse's group already
+        shown = parser.optparser._action_groups
+        shown.remove(group._arggroup)
+        shown.insert(0, group._arggroup)
+    return group
+
+
 def has_ini_setting(parser: pytest.Parser, name: str) -> bool:
     return name in parser._inidict
 

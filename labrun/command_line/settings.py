@@ -36,6 +36,7 @@ from labrun.record import Mode
 from labrun.scoring import ExtendedRules
 from labrun.solution import locate
 from labrun.solution.locate import Solution
+from labrun.version import RELEASE
 
 if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
@@ -94,7 +95,11 @@ class Settings:
 
     @property
     def header(self) -> str:
-        """The line about the lab at the beginning of a run."""
+        """The lines at the beginning of a run."""
+        return f"raft-lab {RELEASE}\n{self._description}"
+
+    @property
+    def _description(self) -> str:
         solution, piece = self.solution, self.solution.piece
         if self.check:
             return f"lab: {piece.option} {solution.what} --check {self.check:g}"

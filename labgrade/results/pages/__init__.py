@@ -27,7 +27,7 @@ from labgrade.platforms import platform_called
 from labgrade.results.grades import Grade, has_score, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
-from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, unchecked_rules
+from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, repeat_on_windows, unchecked_rules
 from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
 
@@ -71,9 +71,8 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
 def _feedback(g: Grade, grading: Grading, files: Mapping[str, str]) -> bytes:
     mode = MODES[grading.mode]
     about = [*describe_submission(g), *([f"{mode}, seeds from {grading.seed} on"] if g.lab else [])]
-    return render(
-        "feedback.html", title=_title(g), about=about, g=g, mode=mode, files=files, how_to_get_facts=how_to_get_facts
-    )
+    functions = {"how_to_get_facts": how_to_get_facts, "repeat_on_windows": repeat_on_windows}
+    return render("feedback.html", title=_title(g), about=about, g=g, mode=mode, files=files, **functions)
 
 
 def _title(g: Grade) -> str:

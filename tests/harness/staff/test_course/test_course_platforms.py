@@ -19,6 +19,7 @@ from labgrade.base.selection import collect
 from labgrade.handout.classroom import make_classroom
 from labgrade.platforms import canvas, moodle
 from labgrade.running import batch
+from labrun.version import RELEASE
 from staff.support import browser
 from staff.support.grading import BAD, GOOD, MINE, grades_of
 from staff.support.instant_judge import judge_at_once
@@ -161,6 +162,8 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     told = Page(out / hostile / "feedback.html").words
     assert "ValueError: <img src=x onerror=alert(1)></script><script>alert(2)</script>" in told
     assert "Repeat with: pytest -m 2A -k TestMine2A --raft raft/raft.py --isolate --sim --seed 1" in told
+    on_windows = "Windows: pytest -m 2A -k TestMine2A --raft raft/raft.py --sim --seed 1 --trials 20 -x"
+    assert on_windows in told
     advice = "To see which lines changed your servers' fields, remove --isolate and add --trials 20."
     assert advice in told
     assert "Log of one trial" in told
@@ -168,6 +171,9 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     assert "0 of 20 points" in text
     assert "repeat with: pytest -m 2A -k TestMine2A" in text
     assert advice in text
+    assert on_windows in text
+    assert f"judged by lab {RELEASE}+" in text
+    assert f"judged by lab {RELEASE}+" in told
     essay = next(name for name in everybody if "7001" in name)
     assert "hand in raft.py" in Page(out / essay / "feedback.html").words
     assert (out / essay / "feedback.txt").read_text().startswith(f"{essay}: no score\n")

@@ -18,12 +18,14 @@ from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
+from labgrade.base.syllabus import Syllabus
 from labgrade.handout import contents as handout
 from labgrade.handout.contents import Handout
-from labgrade.handout.handout_pages import for_handout
+from labgrade.handout.handout_pages import for_handout, only_parts
+from labgrade.handout.readme import Rules, readme_of_project
 from labrun.lab_files import SOLUTIONS
-from labrun.labs import DEFAULT_LAB
-from labrun.version import lab_version
+from labrun.labs import DEFAULT_LAB, PARTS
+from labrun.version import RELEASE, lab_version
 from support.fork_server import run_module
 
 
@@ -62,12 +64,14 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
     config = tree / "raft/config.py"
     config.write_bytes(config.read_bytes().replace(b"\n", b"\r\n"))  # as Git for Windows does
     assert version() == lab_version()
+    assert f"This is version {lab_version()} of the lab." in (tree / "README.md").read_text()
     (tree / "tests/test_2a.py").write_text("")
     assert version() != lab_version()
 
 
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     output = run(tree, "-m", "2A", "--sim")
+    assert f"\nraft-lab {RELEASE}\nlab: --raft raft/raft.py " in output
     assert "3 failed" in output
     assert "LabFailure: expected one leader, got none" in output
     assert "also in TestReElection2A, TestManyElections2A" in output
@@ -126,6 +130,59 @@ $ pytest -m 3A --sim
     assert for_handout(page, ["races.md"]) == expected
 
 
+def test_page_has_only_the_passages_about_its_parts() -> None:
+    page = """Vote.<!-- with 2B --> Append.<!-- end --><!-- with 2C --> Save.<!-- end -->
+
+<!-- with 2B -->
+On logs.
+<!-- end -->
+
+<!-- with 2C -->
+On saving.
+<!-- end -->
+
+| test | |
+| TestCount2B | |
+| TestFigure82C | |
+
+## Part 2D: snapshots
+
+Discard.
+
+## Limits
+"""
+    assert only_parts(page, ["2A", "2B"]) == "Vote. Append.\n\nOn logs.\n\n| test | |\n| TestCount2B | |\n\n## Limits\n"
+
+
+@pytest.mark.parametrize("last", PARTS)
+def test_handout_mentions_only_its_own_parts(last: str) -> None:
+    """If this fails, mark the passage as labgrade.handout.handout_pages says."""
+    syllabus = Syllabus()
+    parts = syllabus.parts_until(last)
+    names = syllabus.pages_of(parts)
+    pages = {name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names}
+    pages["README.md"] = readme_of_project(syllabus, parts, Rules(), harness=True)
+    others = [part for part in PARTS if part not in parts] + (["lab 3", "Lab 3"] if "3A" not in parts else [])
+    for name, page in pages.items():
+        page = re.sub(r"(?sm)^## If you follow MIT's current pages.*?^## ", "", page)  # MIT calls part 2A 3A
+        assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
+
+
+def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
+    everyday, _, rest = run(tree, "--help").partition("\npositional arguments:")
+    assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
+        "--sim",
+        "--check",
+        "--trials",
+        "--seed",
+        "--picture",
+        "--raft",
+    ]
+    assert "\n  --hunt" in rest
+    assert not re.search(r"\n  (--service|--which-half)", rest)
+    assert re.search(r"(?s)\n  --service.*\n  --which-half", run_module("pytest", "--help", cwd=REPOSITORY).stdout)
+
+
 def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
     assert "Your course tells you which parts are graded." in (tree / "README.md").read_text()
     names = ["TestReElection2A", "TestBasicAgree2B", "TestPersist12C"]
@@ -141,7 +198,8 @@ def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
 def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
     project = tomllib.loads((tree / "pyproject.toml").read_text())["project"]
     ours = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
-    for key in ("name", "version", "requires-python", "entry-points"):
+    assert project["version"] == RELEASE
+    for key in ("name", "requires-python", "entry-points"):
         assert project[key] == ours[key]
     assert [name.partition(">")[0] for name in [*project["dependencies"], "jinja2"]] == [
         name.partition(">")[0] for name in ours["dependencies"]

@@ -21,24 +21,28 @@ from labgrade.base.selection import collect
 from labrun import TESTS
 from labrun.labs import PARTS
 
+READY = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"]}
+
 
 def read_ready(part: str) -> Grading:
     return policy.read(READY_POLICIES / f"{part}.toml")
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("part", PARTS)
+@pytest.mark.parametrize("part", READY)
 def test_ready_policy_selects_all_tests_of_its_part_and_no_others(part: str) -> None:
-    defined = re.findall(r"^def (Test\w+)", (TESTS / PARTS[part].file).read_text(), re.MULTILINE)
+    sources = "".join((TESTS / PARTS[name].file).read_text() for name in READY[part])
+    defined = re.findall(r"^def (Test\w+)", sources, re.MULTILINE)
     assert list(collect(read_ready(part))) == defined
 
 
-@pytest.mark.parametrize("part", PARTS)
+@pytest.mark.parametrize("part", READY)
 def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
     page = (REPOSITORY / "docs/grading.md").read_text()
     (row,) = re.findall(rf"^\| {part} \| (\d+) \| ([\d.]+) s \| (\d+) s \|$", page, re.MULTILINE)
     trials, one_trial, total = map(float, row)
-    assert read_ready(part) == Grading(parts=part, mode="sim", trials=int(trials), not_run="leave out")
+    parts = " or ".join(READY[part])
+    assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
     assert total == pytest.approx(trials * one_trial + 2, abs=1)
     processors, speed = 0.5, 0.5
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * speed
@@ -50,6 +54,31 @@ def test_handout_with_a_ready_policy_ends_with_its_part(tmp_path: Path) -> None:
     assert main(["handout", str(tmp_path), "--policy", "3A", "--update"]) == 0
     assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_3a.py"
     assert "Each test of part 3A has 1 trial in virtual time" in (tmp_path / "README.md").read_text()
+
+
+def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(tmp_path: Path) -> None:
+    assert main(["handout", str(tmp_path), "--policy", "Lab2", "--without-harness-tests"]) == 0
+    assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_2d.py"
+    readme = (tmp_path / "README.md").read_text()
+    assert "The tests of parts 2A to 2D are graded" in readme
+    assert "begin with part" not in readme
+
+
+@pytest.mark.parametrize(
+    ("options", "limits"),
+    [
+        ("", "a trial may take 60 s, and all its servers together 640 MB. The whole grading has 600 s"),
+        ("--seconds 1200 --memory 1536", "may take 120 s, and all its servers together 1408 MB. The whole grading has 1200 s"),
+        ("--without-gradescope", ""),
+    ],
+)  # fmt: skip
+def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, limits: str) -> None:
+    assert main(["handout", str(tmp_path), "--policy", "2D", "--without-harness-tests", *options.split()]) == 0
+    readme = (tmp_path / "README.md").read_text()
+    assert "A trial may take 300 s of processor time" in readme
+    assert limits in readme
+    assert ("Gradescope" in readme) == bool(limits)
+    assert "Each part builds on those before it, so begin with part 2A." in readme
 
 
 def test_autograder_contains_the_ready_policy(tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.check.checks import HUNT, Part
 from labrun.check.jobs import Job, Process
+from labrun.check.session import needed_parts
 from labrun.trial_id import Key
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
@@ -203,6 +204,11 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout
     assert "estimate: 25 of 45 points" in output
     assert "\n2B " not in output
+
+
+@pytest.mark.parametrize(("graded", "needed"), [("2D", "2A 2B 2C 2D"), ("2A 2C", "2A 2B 2C"), ("2A", "2A"), ("", "")])
+def test_next_steps_lead_through_all_parts_up_to_the_last_graded_one(graded: str, needed: str) -> None:
+    assert needed_parts(["2A", "2B", "2C", "2D"], graded.split()) == needed.split()
 
 
 @pytest.mark.parametrize(

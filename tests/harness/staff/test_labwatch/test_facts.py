@@ -12,7 +12,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.results import grades
-from labgrade.results.texts import describe_test
+from labgrade.results.texts import describe_test, repeat_on_windows
 from labrun.record import Cause
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
@@ -349,4 +349,21 @@ def test_graded_failure_says_how_to_get_a_recording(options: str, cause: Cause, 
     failure = grades.Failure("no leader", [1], f"pytest {options} --seed 1", cause=cause)
     lines = describe_test(SimpleNamespace(passed=0, trials=1, failures=[failure]), "all")
     after_command = lines[lines.index(f"    repeat with: {failure.repeat}") + 1 :]
+    after_command = [line for line in after_command if "on Windows: " not in line]
     assert after_command == [f"    To see which lines changed your servers' fields, {advice}."] * bool(advice)
+
+
+@pytest.mark.parametrize(
+    ("repeat", "on_windows"),
+    [
+        ("pytest -k T --isolate --sim --seed 1", "pytest -k T --sim --seed 1 --trials 20 -x"),
+        ("pytest -k T --race --isolate --seed 1", "pytest -k T --race --seed 1 --trials 20 -x"),
+        ('pytest --raft "my raft.py" --isolate --seed 1', 'pytest --raft "my raft.py" --seed 1'),
+        ("pytest --raft 'done!.py' --hunt 7x", 'pytest --raft "done!.py" --hunt 7x'),  # cmd.exe has no single quotes
+        ("pytest -m 2B --hunt 7x --seed 1", ""),
+        ('pytest --raft "a very long na...', ""),
+        ("", ""),
+    ],
+)
+def test_graded_failure_has_a_command_for_windows(repeat: str, on_windows: str) -> None:
+    assert repeat_on_windows(grades.Failure("no leader", [1], repeat)) == on_windows

@@ -30,13 +30,13 @@ def test_old_path_can_be_the_first_import_of_a_program(name: str) -> None:
 
 
 IN_THREADS = """
-import faulthandler, sys, threading
+import faulthandler, os, sys, threading
 
 faulthandler.dump_traceback_later(150, exit=True)  # a deadlock in an import cannot be interrupted
 is_importing, others_have_begun = threading.Event(), threading.Barrier(len(sys.argv))
 
 def hold_the_first_import(event, arguments):
-    if event == "exec" and arguments[0].co_filename.endswith(SLOW_FILE) and not is_importing.is_set():
+    if event == "exec" and arguments[0].co_filename.replace(os.sep, "/").endswith(SLOW_FILE) and not is_importing.is_set():
         is_importing.set()
         others_have_begun.wait()
         threading.Event().wait(0.2)  # lets them reach the import's lock; the test passes with any duration
@@ -48,6 +48,7 @@ def run(statement, is_first):
     exec(statement, {})
     done.append(statement)
 
+sys.modules.pop("tempfile", None)  # some .pth files import it
 sys.addaudithook(hold_the_first_import)
 done = []
 threads = [threading.Thread(target=run, args=(x, n == 0)) for n, x in enumerate([sys.argv[1], *sys.argv[1:]])]
@@ -64,9 +65,9 @@ sys.exit(len(done) != len(threads))
     [
         ("leaks.py", ["from raft.leaks import LeakWarning"]),
         ("connection.py", ["from labrun.isolated.wire_protocol import Connection, Frame"]),
-        ("moved_modules.py", ["import labgrade.policy", "import raft.leaks", "import labsim.thread_dump"]),
+        ("/tempfile.py", ["import tempfile", "import raft.leaks", "import labsim.thread_dump"]),
     ],
-    ids=["moved", "split", "while labrun is imported"],
+    ids=["moved", "split", "while a dependency of labrun is imported"],
 )
 def test_threads_import_old_paths_at_once(slow_file: str, statements: list[str]) -> None:
     """One thread runs the first statement and pauses in the slow file. Then a thread for each statement begins."""
