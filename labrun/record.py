@@ -113,6 +113,8 @@ class Record:
     remarks: tuple[str, ...] = ()  # warnings that cost no points (--extended-rules list)
     warning_kinds: tuple[str, ...] = ()  # the kind of each of the `warnings`, such as "needless election"
     findings: tuple[WordedFinding, ...] = ()  # of --inspect
+    fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
+    mistake: str = ""  # the kind and the line of a failure's main finding, such as "two votes at myraft.py:169"
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

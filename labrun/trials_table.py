@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import statistics
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from labrpc.harness.wording import counted as counted  # a released name of this module
 from labrpc.harness.wording import shown_seeds as shown_seeds  # a released name of this module
+from labrun.mistakes import by_mistake
 from labrun.record import Kind, Record, without_numbers
 from labrun.tally import Tally
 
@@ -74,19 +76,23 @@ def grouped(records: Iterable[Record]) -> list[list[Record]]:
 
 
 def repeat_lines(records: Sequence[Record]) -> list[str]:
-    """Describe each kind of failure once: test, message, number of trials, seeds and the command that repeats it.
+    """Describe each mistake once: test, message, number of trials, seeds and the command that repeats it.
 
-    Trials that the machine was too busy to judge share the last line.
+    Its other kinds of failure get a line each. Trials that the machine was too busy to judge share the last line.
     """
+    totals = Counter(record.test for record in records)
+
+    def share(failures: Sequence[Record]) -> str:
+        return f"{len(failures)} of {totals[failures[0].test]} trials; {shown_seeds(r.seed for r in failures)}"
+
     lines = []
-    for failures in grouped(r for r in records if r.cause != "load"):
+    for mistake in by_mistake(r for kind in grouped(records) for r in kind if r.cause != "load"):
+        failures, *others = grouped(mistake)
         first = min(failures, key=lambda r: r.seed)
-        total = sum(r.test == first.test for r in records)
-        lines += [
-            f"{first.test}: {first.message}",
-            f"    {len(failures)} of {total} trials; {shown_seeds(r.seed for r in failures)}",
-            f"    repeat with: {first.repeat}",
-        ]
+        lines += [f"{first.test}: {first.message}", f"    {share(failures)}", f"    repeat with: {first.repeat}"]
+        if others:
+            lines.append("    likely the same mistake:")
+            lines += [f"      {kind[0].test}: {share(kind)}" for kind in others]
     if unjudged := sum(r.cause == "load" for r in records):
         trials = counted(len(records), "trial")
         lines.append(f"the machine was too busy to judge {unjudged} of {trials}: {LOAD_REMEDY}")

@@ -176,6 +176,8 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
         nodeid="",  # like the lines and the journal, it is not needed here
         lines=(),
         findings=(),
+        fact_ranks=(),
+        mistake="",
         journal=None,
         seed=plan.seed + record.trial,
         mode=plan.mode,

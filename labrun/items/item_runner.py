@@ -96,7 +96,9 @@ class ItemRunner(ABC):
             cause=cause_of(error) if error is not None else "",
             message=message_of(error) if error is not None else "",
             facts=explanation.facts or self._how_to_get_facts(error),
+            fact_ranks=explanation.fact_ranks,
             causes=explanation.causes,
+            mistake=explanation.mistake,
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
             unchecked=(*map(shown, rules.unchecked if rules else ()), *self.uninspected),
@@ -152,7 +154,7 @@ class ItemRunner(ABC):
         found = explain(self.execution, self.caught_warnings, error)
         loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
         others = self.which_half, loop and shown(loop.message(self.execution.source()))
-        return Explanation(found.facts, (*filter(None, others), *found.causes))
+        return replace(found, causes=(*filter(None, others), *found.causes))
 
     def _how_to_get_facts(self, error: BaseException | None) -> tuple[str, ...]:
         """Only a trial in virtual time, and in one process, can be repeated with a recording."""

@@ -1,7 +1,7 @@
 """The end of a run's output: the first failure, shortened so that it fits into the terminal.
 
-The repeat command and the facts have priority, then the beginning of the message, the likely causes, and the rest of
-the message. pytest's full report above has all of them.
+The repeat command has priority, then the beginnings of the message and of the likely causes, the facts, the rest of the
+causes, and the rest of the message. A fact is whole or absent. pytest's full report above has all of them.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from labrun.items.wrapping import wrap
 from labrun.record import Record
 
 MIN_MESSAGE = 3  # rows that a long message gets before the likely causes get any
+MIN_CAUSES = 4  # rows, with their title, that the likely causes get if as many remain for the facts
 FACT_INDENT = "  "  # continuations have it twice
 OMITTED = "..."
 
@@ -33,10 +34,13 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     if len(message) > MIN_MESSAGE:  # the lab's own sentence may have line breaks, as in "wanted:\nx\n, got\ny"
         first, rest = text[: len(record.message)], text[len(record.message) :]
         message = [row for row in wrap(first.replace("\n", " ") + rest, width) if row.strip()]
-    facts = _fit_facts(record.facts, width, room - min(len(message), MIN_MESSAGE - 1))
-    room -= count_rows(facts, width)
     news = [cause for cause in record.causes if not (record.cause == "paper" and cause.endswith(record.message))]
     all_causes = wrap("\n".join(news), width) if news else []
+    for_facts = room - min(len(message), MIN_MESSAGE)
+    if all_causes and for_facts >= 2 * MIN_CAUSES:
+        for_facts -= min(1 + count_rows(all_causes, width), MIN_CAUSES)
+    facts = _fit_facts(record, width, for_facts)
+    room -= count_rows(facts, width)
     causes = first_rows(all_causes, width, room - 1 - count_rows(message[:MIN_MESSAGE], width))
     room -= count_rows(causes, width) + bool(causes)
     return LastScreen(first_rows(message, width, room) or message[:1], facts, causes, causes == all_causes)
@@ -60,16 +64,17 @@ def first_rows(lines: Sequence[str], width: int, room: int) -> list[str]:
     return kept
 
 
-def _fit_facts(facts: Sequence[str], width: int, room: int) -> list[str]:
-    """Wrap the facts. Until they fit, remove words from the middle of the longest: a fact ends with its line."""
-    words = [fact.split(" ") for fact in facts]
-    while True:
-        wrapped = [wrap(FACT_INDENT + " ".join(fact), width, FACT_INDENT * 2) for fact in words]
-        rows = [row for fact in wrapped for row in fact]
-        longest = max(zip(wrapped, words, strict=True), key=lambda pair: count_rows(pair[0], width), default=None)
-        if longest is None or count_rows(rows, width) <= room or len(longest[0]) == 1 or len(longest[1]) <= 3:
-            return rows
-        fact = longest[1]
-        if OMITTED in fact:
-            fact.remove(OMITTED)
-        fact[len(fact) // 2] = OMITTED
+def _fit_facts(record: Record, width: int, room: int) -> list[str]:
+    """Wrap the most telling facts that fit into `room` rows, and count the others."""
+    wrapped = [wrap(FACT_INDENT + fact, width, FACT_INDENT * 2) for fact in record.facts]
+    if sum(count_rows(rows, width) for rows in wrapped) <= room:
+        return [row for rows in wrapped for row in rows]
+    room -= 1  # for the count
+    ranks = dict(enumerate(record.fact_ranks))  # records of earlier releases have none
+    kept = []
+    for n in sorted(range(len(wrapped)), key=lambda n: ranks.get(n, n)):
+        if count_rows(wrapped[n], width) <= room:
+            kept.append(n)
+            room -= count_rows(wrapped[n], width)
+    count = f"{FACT_INDENT}({len(wrapped) - len(kept)} of {len(wrapped)} facts are only in the full report)"
+    return [*(row for n in sorted(kept) for row in wrapped[n]), count] if room >= 0 else []

@@ -30,7 +30,8 @@ from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.wrapping import wrap, wrap_traceback
-from labrun.record import Kind, Record, without_numbers
+from labrun.mistakes import Mistakes
+from labrun.record import Kind, Record
 from labrun.trial_id import Key
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 
 ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
 ROWS_OF_STOP = 2  # in which pytest and xdist say that -x has ended the run
+SAME_MISTAKE = "likely the same mistake"
 SENTENCE = re.compile(r"  \S|Test\b| +likely cause: ")  # a line of the lab, but not of a hunt's scenario
 
 
@@ -52,6 +54,8 @@ class Terminal:
         self._failure_texts = FailureTexts()
         self._undecided: dict[Key, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
+        self._mistakes = Mistakes()
+        self._first_tests: dict[object, str] = {}  # by mistake: the test whose failure was shown first
         self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
@@ -182,10 +186,14 @@ class Terminal:
             return
         self._shown_kinds.add(record.kind)
         self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
-        causes = [f"likely cause: {cause}" for cause in record.causes]
-        facts = [f"  {fact}" for fact in record.facts]
-        repeat = [f"repeat with: {record.repeat}"] if no_summary else []
-        for line in [record.message, *facts, *causes, *repeat]:
+        self._mistakes.add(record)
+        first_test = self._first_tests.setdefault(self._mistakes.key(record), record.test)
+        details = [*(f"  {fact}" for fact in record.facts), *(f"likely cause: {cause}" for cause in record.causes)]
+        if no_summary:  # editors show each test's lines apart from the others
+            details.append(f"repeat with: {record.repeat}")
+        elif details and first_test != record.test:
+            details = [f"{SAME_MISTAKE} as in {first_test}"]
+        for line in [record.message, *details]:
             self._write(self._wrapped(f"    {line}"), report.nodeid)
 
     def _show_watched(self, report: pytest.TestReport) -> None:
@@ -239,7 +247,7 @@ class Terminal:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
             if s and self.records:
-                shown = changed_reports.enter_context(_one_report_of_each_kind(reporter, s, self._selected))
+                shown = changed_reports.enter_context(_one_report_of_each_mistake(reporter, s, self._selected))
                 self._format_reports(reporter, shown, screen)
             yield
         if self.records and all(record.passed for record in self.records):
@@ -312,8 +320,9 @@ class Terminal:
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
         missing = self._selected.describe_missing(s.seeds)
+        in_order = sorted(self.records, key=self._selected.place_of)
         rows = 1 + len({record.test for record in self.records})  # sentences follow them
-        for n, line in enumerate([*trials_table(self.records), *missing, "", *repeat_lines(self.records)]):
+        for n, line in enumerate([*trials_table(self.records), *missing, "", *repeat_lines(in_order)]):
             reporter.write_line(line if n < rows else self._wrapped(line))
 
     def _open_picture(self, pictures: list[str | None]) -> str:
@@ -340,12 +349,13 @@ def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: Las
 
 
 @contextlib.contextmanager
-def _one_report_of_each_kind(
+def _one_report_of_each_mistake(
     reporter: pytest.TerminalReporter, s: Settings, selected: SelectedTrials
 ) -> Iterator[list[pytest.TestReport]]:
-    """Let pytest print a full report only for the first failure of each kind, and yield these reports."""
+    """Let pytest print a full report only for the first failure of each mistake, and yield these reports."""
     failed = reporter.stats.get("failed", [])
-    shown = _first_of_each_kind(sorted(failed, key=lambda report: selected.place_of(getattr(report, "lab", None))))
+    in_order = sorted(failed, key=lambda report: selected.place_of(getattr(report, "lab", None)))
+    shown = in_order if s.watch else _first_of_each_mistake(in_order)  # only a report shows the watched fields
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)
@@ -356,36 +366,17 @@ def _one_report_of_each_kind(
         reporter.stats["failed"] = failed
 
 
-def _first_of_each_kind(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
-    """The reports to print in full. Each names the other tests that failed for the same reason."""
-    kinds: dict[object, list[pytest.TestReport]] = {}
+def _first_of_each_mistake(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
+    """Return the reports to print in full. Each names the other tests that likely failed for the same reason."""
+    mistakes = Mistakes(report.lab for report in failed if hasattr(report, "lab"))
+    groups: dict[object, list[pytest.TestReport]] = {}
     for report in failed:
-        kinds.setdefault(_reason(report), []).append(report)
-    for first, *others in kinds.values():
-        names = {report.lab.test: None for report in others if hasattr(report, "lab")}
-        names.pop(first.lab.test if names else "", None)
-        if names:
-            first.sections = [*first.sections, ("the same failure", f"also in {', '.join(names)}")]
-    return [reports[0] for reports in kinds.values()]
-
-
-def _reason(report: pytest.TestReport) -> object:
-    """A value that is equal for failures with the same reason.
-
-    An exception at the same line of the solution is the same failure in every test.
-    """
-    record: Record | None = getattr(report, "lab", None)
-    if record is None:
-        return id(report)
-    if record.cause == "load":
-        return record.cause
-    if not record.rpcs:  # the servers did not even start
-        return record.cause, without_numbers(record.message)
-    chain = getattr(report.longrepr, "chain", None)
-    if record.cause == "died" and chain and chain[0][1]:
-        crash = chain[0][1]
-        return crash.path, crash.lineno, crash.message.partition(":")[0]
-    return record.kind[1:] if record.cause == "died" else record.kind  # a server process reports no line
+        groups.setdefault(mistakes.key(report.lab) if hasattr(report, "lab") else id(report), []).append(report)
+    for first, *others in groups.values():
+        if names := dict.fromkeys(report.lab.test for report in others if report.lab.test != first.lab.test):
+            text = f"also in {', '.join(names)}; for a full report, run one alone with the same --seed"
+            first.sections = [*first.sections, (SAME_MISTAKE, text)]
+    return [reports[0] for reports in groups.values()]
 
 
 def _has_display() -> bool:

@@ -46,11 +46,15 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         found = present(trial, run.lab.detectors.load())
     except Exception as e:
         return Explanation(causes=(shown(no_cause(e)),))
+    if error is not None and cause_of(error) == "died":  # one line's exception is one mistake, whatever led to it
+        line = trial.evidence.error.line
+        found = replace(found, mistake=f"exception at {line}" if line else "")
     if not run.is_repeatable:
         found = replace(found, facts=(NOT_REPEATABLE,))
     elif run.recording and run.recording.error and has_facts(error):
         found = replace(found, facts=(no_facts(run.recording.error),))
-    return replace(found, facts=tuple(map(shown, found.facts)), causes=tuple(map(shown, found.causes)))
+    facts, causes = tuple(map(shown, found.facts)), tuple(map(shown, found.causes))
+    return replace(found, facts=facts, causes=causes, mistake=shown(found.mistake))
 
 
 def shows(run: TrialRun, kind: str) -> bool:

@@ -12,6 +12,8 @@ class Explanation:
     facts: tuple[str, ...] = ()  # in the order of time
     causes: tuple[str, ...] = ()  # the most telling one first
     kinds: tuple[str, ...] = ()  # of the causes
+    fact_ranks: tuple[int, ...] = ()  # for each fact: 0 for the most telling one, and so on
+    mistake: str = ""  # the kind and the line of the main finding, which are equal in all failures that it causes
 
 
 def no_cause(error: Exception) -> str:

@@ -55,7 +55,16 @@ def describe_place(stack: Sequence[Line]) -> str:
 
 
 def as_lines(facts: Iterable[Fact]) -> list[str]:
-    """Return the first MAX_FACTS facts in the order of time. Changes by one execution of a line count as one fact."""
+    """Return the first MAX_FACTS facts in the order of time."""
+    return [str(fact) for fact in in_order_of_time(first_facts(facts))]
+
+
+def in_order_of_time(facts: Iterable[Fact]) -> list[Fact]:
+    return sorted(facts, key=lambda fact: (fact.time, fact.position))
+
+
+def first_facts(facts: Iterable[Fact]) -> list[Fact]:
+    """Return the first MAX_FACTS facts. Changes by one execution of a line count as one fact."""
     chosen: dict[object, Fact] = {}
     seen: list[tuple[float, Sequence[Line]]] = []
     for fact in dict.fromkeys(facts):
@@ -70,4 +79,4 @@ def as_lines(facts: Iterable[Fact]) -> list[str]:
             break
         else:
             chosen[key] = fact
-    return [str(fact) for fact in sorted(chosen.values(), key=lambda fact: (fact.time, fact.position))]
+    return list(chosen.values())

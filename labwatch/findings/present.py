@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import TypeVar
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, no_cause, no_facts
-from labwatch.findings.fact import as_lines
+from labwatch.findings.fact import first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.source.lines import describe
@@ -23,16 +24,31 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     findings = list(without_consequences(trial, detectors))
     shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
     try:
-        facts = as_lines(fact for finding in findings for fact in locate(finding, trial))
+        ranked = first_facts(fact for finding in findings for fact in locate(finding, trial))
+        in_order = in_order_of_time(ranked)
+        facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
+        mistake = _name_mistake(findings, trial)
     except Exception as e:
-        facts = [no_facts(e)]
+        facts, ranks, mistake = [no_facts(e)], (), ""
     causes = []
     for finding in shown:
         try:
             causes.append(word(finding, trial))
         except Exception as e:
             causes.append(no_cause(e))
-    return Explanation(tuple(facts), tuple(causes), tuple(finding.kind for finding in shown))
+    return Explanation(tuple(facts), tuple(causes), tuple(finding.kind for finding in shown), ranks, mistake)
+
+
+def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> str:
+    """Return the kind and the line of the first finding that explains the failure, or "" if none does."""
+    main = next((finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)), None)
+    if main is None:
+        return ""
+    lines = chain(
+        [main.blamed], functions_of(main, trial), (fact.stack[0] for fact in locate(main, trial) if fact.stack)
+    )
+    line = next(filter(None, lines), None)
+    return f"{main.kind} at {line}" if line else main.kind
 
 
 def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:

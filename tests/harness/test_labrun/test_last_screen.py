@@ -105,18 +105,19 @@ def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     assert (lab.pytester.path / "junit.xml").read_text().count(WORDS) >= 2
 
 
-@pytest.mark.parametrize("fact_words", [3, 20, 60])
+@pytest.mark.parametrize(("fact_words", "kept"), [(3, [0, 1, 2, 3, 4, 5]), (15, [0, 2, 4, 5]), (60, [2]), (200, [])])
 @pytest.mark.parametrize("message_lines", [1, 40])
-def test_long_failure_keeps_each_fact_with_its_line(fact_words: int, message_lines: int) -> None:
+def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, kept: list[int], message_lines: int) -> None:
     facts = tuple(f"{n}.000 s {'change ' * fact_words}(raft.py:{n})" for n in range(6))
-    record = failure(facts=facts, causes=(WORDS,) * 5, repeat=f"pytest --raft {'folder/' * 12}raft.py")
+    repeat = f"pytest --raft {'folder/' * 12}raft.py"
+    record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS,) * 5, repeat=repeat)
     screen = fit_failure(record, "\n".join([WORDS] * message_lines), 80, 20)
-    lines = ["title", *screen.message, *screen.facts, *["title"] * bool(screen.causes), *screen.causes]
+    lines = ["title", *screen.message, *screen.facts, "title", *screen.causes]
     assert count_rows([*lines, "title", record.repeat], 80) <= 20
     assert screen.message[0].startswith("word0 word1")
-    assert re.findall(r"(\d)\.000 s|raft\.py:(\d)", " ".join(screen.facts)) == [
-        pair for n in "012345" for pair in ((n, ""), ("", n))
-    ]
+    assert screen.causes[0].startswith("word0 word1")
+    count = [f"({6 - len(kept)} of 6 facts are only in the full report)"] if len(kept) < 6 else []
+    assert " ".join(screen.facts).split() == " ".join([*(facts[n] for n in kept), *count]).split()
     assert not screen.has_all_causes
 
 

@@ -30,7 +30,7 @@ FOLDERS = {
         "home trial_id",
         "labs",
         "check_python code_origin cores lab_files library_folders moved_modules",
-        "record report scoring tally trials_table version",
+        "mistakes record report scoring tally trials_table version",
         "solution",
         "command_line watchers",
         "trials",
