@@ -96,10 +96,9 @@ DETECTORS: list[Detector[TrialIndex]] = [
     *MISTAKES,
     *general.DISTORTIONS,
     *SYMPTOMS,
-    traffic.surplus_rpcs,
+    traffic.flood,
     progress.untrimmed_log,
     progress.stalled_stage,
-    traffic.flood,
     interface.unknown_names,
 ]
 

@@ -28,6 +28,16 @@ TO_ITSELF = "to itself: leave out the server's own number"
 
 @detects(FLOOD, DEFECT)
 def flood(trial: TrialIndex) -> Iterator[Finding]:
+    """The servers sent too many RPCs or bytes: more than the test allows, or else too many in quick succession."""
+    if trial.evidence.failure == "RPC bytes":
+        yield Finding(events=[call.sent for call in trial.calls.values() if call.entries], explains=(STALL,))
+    elif calls := _counted(trial):
+        yield replace(_describe(trial, calls), explains=(STALL,))
+    else:
+        yield from _in_quick_succession(trial)
+
+
+def _in_quick_succession(trial: TrialIndex) -> Iterator[Finding]:
     """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
 
     The gaps between the RPCs count, because standstills of the machine lower their mean rate.
@@ -43,15 +53,6 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
             found = _describe(trial, calls)
             said = f"server {sender} sent server {receiver} {gaps}"
             yield replace(found, observation=f"{said}; {found.observation}" if found.observation else said)
-
-
-@detects("surplus RPCs", DEFECT, explains=(STALL, FLOOD))
-def surplus_rpcs(trial: TrialIndex) -> Iterator[Finding]:
-    """The test has counted too many RPCs, or too many bytes in those with entries."""
-    if trial.evidence.failure == "RPC bytes":
-        yield Finding(events=[call.sent for call in trial.calls.values() if call.entries])
-    elif calls := _counted(trial):
-        yield _describe(trial, calls)
 
 
 def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:

@@ -12,7 +12,7 @@ Rate: 90%
 Cause: heartbeats pause
 Cause: needless election
 Cause: flood
-Cause: surplus RPCs
+Cause: flood
 """
 
 import random

@@ -6,7 +6,7 @@ Part: 2B
 Caught by: TestCount2B: too many RPCs (N) for N second of idleness
 Caught by: TestCount2B: too many or few RPCs (N) to elect initial leader
 Rate: 95%
-Cause: surplus RPCs
+Cause: flood
 Cause: flood
 """
 
