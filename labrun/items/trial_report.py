@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -28,11 +28,11 @@ from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Journal
-from labwatch.picture import page, write
-from labwatch.views.narrator import Narrator
 from labwatch.views.step_log import shorten_log
-from labwatch.views.text_timeline import columns, painted
-from labwatch.views.watched_fields import Watch
+
+if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
+    from labwatch.views.narrator import Narrator
+    from labwatch.views.watched_fields import Watch
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
 WATCHED = "watched fields"  # the title of the section that --watch adds
@@ -120,6 +120,8 @@ class TrialReport:
             self._write_picture(journal)
 
     def _write_picture(self, journal: Journal) -> None:
+        from labwatch.picture import page, write
+
         folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
         try:
             path = (folder or picture_folder(self._config)) / name
@@ -130,6 +132,8 @@ class TrialReport:
 
     def _write_journal(self, journal: Journal, folder: Path) -> str:
         """Write the journal as JSON, and as text with columns. Return the name of the first file."""
+        from labwatch.views.text_timeline import columns
+
         record = self._record
         name = f"logs/{record.file_name}.jsonl"
         path = folder / name
@@ -251,8 +255,11 @@ class TrialReport:
 
     @cached_property
     def _watch(self) -> Watch | None:
-        names = self._settings.watch
-        return Watch(self._recording, names) if names and self._recording else None
+        if not (self._settings.watch and self._recording):
+            return None
+        from labwatch.views.watched_fields import Watch
+
+        return Watch(self._recording, self._settings.watch)
 
     @cached_property
     def _watched_fields(self) -> str:
@@ -275,6 +282,8 @@ class TrialReport:
         """The last lines of the journal as text with one column for each server, for --columns."""
         if self._journal is None or not self._settings.columns:
             return ""
+        from labwatch.views.text_timeline import columns
+
         width = terminal_width(self._config)
         changes = self._watch.changes if self._watch else ()
         try:
@@ -289,6 +298,8 @@ class TrialReport:
 
 def colour_columns(sections: Sequence[Section]) -> list[Section]:
     """Add colours for a terminal to the section of --columns."""
+    from labwatch.views.text_timeline import painted
+
     return [
         (title, "\n".join(map(painted, text.split("\n"))) if title == COLUMNS else text) for title, text in sections
     ]

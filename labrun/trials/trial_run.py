@@ -25,12 +25,12 @@ from labrun.solution.locate import Solution
 from labrun.solution.solutions import Solutions
 from labrun.watchers.busy_loops import BusyLoop
 from labrun.watchers.rule_check import RuleCheck
-from labsim.race.report import Race
 from labwatch import Journal
 from labwatch.source import Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
+    from labsim.race.report import Race
     from labwatch.state.recording import Recording
 
 __tracebackhide__ = True

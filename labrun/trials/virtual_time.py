@@ -52,7 +52,6 @@ from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.refused_calls import exit_refused, replaced
 from labsim import Endless, Patience, Stuck, World
-from labsim.race.report import group_by_line
 from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program
 from labsim.trace import Event, compare
@@ -213,6 +212,8 @@ class VirtualTrial(WorldTrial):
             self.findings.locked_call = calls.found
             self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:
+                from labsim.race.report import group_by_line  # as late as the detector itself
+
                 self.findings.races = group_by_line(world.detector.races)
 
     def _note_busy_loop(self, frame: FrameType) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from types import FunctionType, ModuleType
 from typing import Any
 
@@ -20,12 +21,8 @@ class Snapshot:
     def __init__(self, modules: Iterable[ModuleType]) -> None:
         owners = [owner for module in modules for owner in (module, *_classes(module))]
         self._namespaces = [(owner, vars(owner).copy()) for owner in owners]
-        self._functions = [
-            (owner, name, f, f.__code__, f.__defaults__)
-            for owner, before in self._namespaces
-            for name, f in before.items()
-            if type(f) is FunctionType
-        ]
+        values = chain.from_iterable(before.values() for _, before in self._namespaces)
+        self._functions = [(f, f.__code__, f.__defaults__) for f in values if type(f) is FunctionType]
 
     def _replaced(self) -> Iterator[tuple[Any, str, Any]]:
         """The protected names that have another value now: the module or class, the name, and the old value."""
@@ -42,10 +39,10 @@ class Snapshot:
         for owner, name, value in list(self._replaced()):
             setattr(owner, name, value)
             changed.append(f"{_name(owner)}.{name}")
-        for owner, name, function, code, defaults in self._functions:
+        for function, code, defaults in self._functions:
             if function.__code__ is not code or function.__defaults__ is not defaults:
                 function.__code__, function.__defaults__ = code, defaults
-                changed.append(f"{_name(owner)}.{name}")
+                changed.append(_name(function))
         return changed
 
 
