@@ -16,14 +16,13 @@ from conftest import REPOSITORY
 from staff.tools.public_names import (
     LISTS,
     PUBLIC_MODULES,
+    RELEASES,
     Name,
     accepts_all_calls,
     parse_signature,
     read_list,
     what_broke,
 )
-
-RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c"]
 
 LOST_AFTER = {
     "97a521f": """

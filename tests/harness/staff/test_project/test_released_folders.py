@@ -1,14 +1,18 @@
 """Folders that the released versions wrote. They were written by running the release, and reduced to the files that matter.
 
-`released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is styles/ticker.py and bob's is
-BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two gradings with isolated trials.
-Of each pair of gradings, one is finished, and the other was killed after a few of its trials.
+For each release, `released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is
+styles/ticker.py and bob's is BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two
+gradings with isolated trials. Of each pair of gradings, one is finished, and the other was killed after a few of its
+trials.
 
-`released/3e1d70c.tar.xz` has a course with tests of its own, one of them a method, and its finished grading; a report
-with a journal; and a student's folder with the caches of --check and of `--seed failed`.
+`released/e33de1a-rules.tar.xz` has a grading in which bob broke rules of the paper, and a handout with a policy.
 
-`released/odd-courses.tar.xz` has three courses that each release has graded, some of them wrongly: COMMIT/canvas,
-COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for them.
+`released/3e1d70c-own-tests.tar.xz` has a course with tests of its own, one of them a method, and its finished grading; a
+report with a journal; and a student's folder with the caches of --check and of `--seed failed`.
+
+`released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
+COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
+them.
 """
 
 from __future__ import annotations
@@ -32,6 +36,7 @@ from labwatch.picture import page
 from staff.support.instant_judge import judge_at_once
 from staff.support.paths import SOLUTIONS
 from staff.support.small_course import SmallCourse
+from staff.tools.public_names import RELEASES
 from support.fork_server import run_module
 
 RELEASED = Path(__file__).with_name("released")
@@ -40,7 +45,7 @@ PARTS_OF_TESTS = dict.fromkeys(TESTS, "2A")
 BOB = "def Make(*a):\n    return 1\n"
 
 
-@pytest.fixture(params=["97a521f", "79d03a1"])
+@pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
@@ -180,9 +185,6 @@ def test_copy_of_a_course_is_not_doubled_while_the_original_exists(course: Small
     assert course.scores() == old_scores() | {"bob": 30}
 
 
-RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a"]
-
-
 @pytest.fixture
 def odd_course(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -220,7 +222,7 @@ def test_misread_names_from_canvas_are_corrected_and_listed(odd_course: SmallCou
     assert odd_course.feedback_zip() == [f"{name}_feedback.html" for name in names]
 
 
-@pytest.mark.parametrize("odd_course", [f"{release}/moodle" for release in RELEASES], indirect=True)
+@pytest.mark.parametrize("odd_course", [f"{release}/moodle" for release in RELEASES[:4]], indirect=True)
 def test_graded_draft_loses_its_score_until_it_is_accepted(odd_course: SmallCourse) -> None:
     assert re.search(
         "questions:\n  Ada.Bos_70.* has no score yet", odd_course.run("return", "out", "--roster", "class.csv")
@@ -244,6 +246,7 @@ def test_records_of_a_report_are_read(released: Path) -> None:
         assert [record.passed for record in records] == [True] * 6
 
 
+@pytest.mark.release
 def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
     tree = released / "handout"
     shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")
@@ -263,7 +266,7 @@ def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
 
 @pytest.fixture
 def of_e33de1a(tmp_path: Path) -> Path:
-    with tarfile.open(RELEASED / "e33de1a.tar.xz") as archive:
+    with tarfile.open(RELEASED / "e33de1a-rules.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
     return tmp_path
 
@@ -290,7 +293,7 @@ def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_
 
 @pytest.fixture
 def of_3e1d70c(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    with tarfile.open(RELEASED / "3e1d70c.tar.xz") as archive:
+    with tarfile.open(RELEASED / "3e1d70c-own-tests.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
     monkeypatch.chdir(tmp_path)
     return tmp_path
