@@ -52,7 +52,9 @@ from labgrade.store.intake import NamedInOptions, apply_options, read_class
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.resubmissions import examine_again
 from labgrade.students.matching import find, match
+from labgrade.students.meanings import Meanings
 from labgrade.students.readings import NameReader
+from labgrade.students.roster import Roster
 from labrun import scoring
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.cores import usable_cores
@@ -213,6 +215,8 @@ def _add_container(add: Callable[..., Any]) -> None:
 def _add_class_list(add: Callable[..., Any]) -> None:
     add("--roster", type=Path, metavar="FILE", help=ROSTER)
     add("--groups", type=Path, metavar="FILE", help=GROUPS)
+    add("--column", **_repeatable("TITLE=MEANING"), help="explain a title of the class list: Frist=Due (kept in --out)")
+    add("--status", **_repeatable("TEXT=MEANING"), help="explain a status in Moodle's worksheet (kept in --out)")
     add("--late", **_repeatable("NAME"), help="this submission is late (kept until --on-time)")
     add("--on-time", **_repeatable("NAME"), help="this submission is not late")
 
@@ -295,10 +299,15 @@ def _grade(options: argparse.Namespace) -> None:
     out = options.out.absolute()
     grading, notes_on_solutions = with_solution_outlines(grading, out)
     course_files = [*map(Path, grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
-    roster = load_roster(out, options.roster, options.groups)
+    roster = _class_list(options)
     found, notes = read_class(options.submissions, out, roster, course_files, grading.syllabus.piece)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
     grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), [*notes_on_solutions, *notes])
+
+
+def _class_list(options: argparse.Namespace) -> Roster | None:
+    meanings = Meanings.parse(options.column, options.status)
+    return load_roster(options.out.absolute(), options.roster, options.groups, meanings)
 
 
 def _regrade(options: argparse.Namespace) -> None:
@@ -352,7 +361,7 @@ def _find_name(options: argparse.Namespace) -> str:
 
 def _return(options: argparse.Namespace) -> None:
     out = options.out.absolute()
-    roster = load_roster(out, options.roster, options.groups)
+    roster = _class_list(options)
     known = [s for s in read_submissions(out).values() if not s.decisions.removed]
     marked = apply_options(known, out, roster, NamedInOptions(late=options.late, on_time=options.on_time))
     return_class(out, roster, [s for s in marked if s not in known], is_current=bool(options.roster))

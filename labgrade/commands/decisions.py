@@ -7,7 +7,7 @@ from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.commands.grade import return_class
-from labgrade.platforms.common import Status
+from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.store.grades_folder import read_grading, read_submissions
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.lookup import Lookup
@@ -57,7 +57,7 @@ def accept(out: Path, names: Sequence[str]) -> None:
 def _open_status(s: Submission, roster: Roster | None) -> Status:
     """The status of a submission that is not handed in according to the platform; "" for any other one."""
     status = match([s], roster).status(s)
-    return "" if status == "submitted" else status
+    return status if status in NOT_HANDED_IN else ""
 
 
 def assign(out: Path, name: str, student: str) -> None:

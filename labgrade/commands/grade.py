@@ -40,6 +40,7 @@ from labgrade.students.open_questions import open_question
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
+from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
 from labrpc.harness.wording import shown_path
@@ -57,7 +58,7 @@ def grade_class(
     load_templates()  # errors come now, and not after hours
     if roster:
         ScoreColumn(roster, grading.assignment)
-    out, before, scores = folder.out, read_submissions(folder.out), read_scores(folder.out)
+    out, before, scores = folder.out, read_submissions(folder.out), read_scores(folder.out, roster)
     with open_batch(folder, submissions, grading, roster) as batch:
         graded_class = batch.graded_class
         if roster and keep_roster(out, roster):
@@ -107,7 +108,7 @@ def return_class(
     `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
     """
     load_templates()
-    scores = read_scores(out)
+    scores = read_scores(out, roster)
     if old_releases.is_first_release(read_settings(out)):
         print(*return_grades(out, _results_of_first_release(out, roster), scores), sep="\n")
     else:
@@ -136,6 +137,7 @@ def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
     maximums = maximums_in_class_list(grades, matches, roster, grading.assignment)
     for name, g in grades.items():
         g.names, g.max_in_class_list = matches.names(name), maximums.get(name, 0.0)
+        g.withheld = question_about_list(roster, out, grading)
         if open_question(submissions[name], matches, ""):
             g.withheld = "its student or status is in doubt, and this old folder can keep no answer. Run `grade` again"
     return ClassResults(grading, submissions, grades, roster, matches)
@@ -163,8 +165,11 @@ def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster
     for graded in batch.graded:
         s = graded.submission
         is_changed = s.name in before and not s.has_same_files(before[s.name])
+        if s.receipt:  # it has its own time
+            continue
         if is_changed or (s.name not in before and roster.platform.lists_status):
-            batch.graded_class.update(replace(s, is_newer_than_list=True))
+            timing = s.known_timing if s.known_timing and s.known_timing.is_decided else None
+            batch.graded_class.update(replace(s, is_newer_than_list=True, known_timing=timing))
 
 
 def _trust_class_list(graded_class: GradedClass) -> None:

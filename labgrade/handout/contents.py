@@ -37,7 +37,7 @@ from labrun.labs.record import Lab
 from labrun.version import digests_of_tests, lab_version
 
 TOOLS = "labtools"
-GRADERS_DEPENDENCIES = ("jinja2",)  # a handout does not need them
+GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
 
 
 @dataclass(frozen=True)

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
 
-Status = Literal["", "submitted", "draft", "no submission"]  # "" if the class list does not tell
+Status = Literal["", "submitted", "draft", "reopened", "no submission", "unknown"]
+"""The state of a student's last attempt: "" if the class list does not tell, "unknown" if its words are unknown."""
+
+NOT_HANDED_IN: tuple[Status, ...] = ("draft", "no submission")
 
 
 class ClassList(Protocol):
     """The table of a class list (labgrade.students.roster.Roster)."""
 
+    rows: list[list[str]]
+    header: int  # the row with the titles
     titles: list[str]
     columns: dict[int, str]  # the kinds of the columns that are understood (labgrade.students.roster_columns)
+    unknown: list[int]  # the other columns that have a title
     points_possible: list[str]  # Canvas's row with the maximum scores; empty if there is none
+    statuses: Mapping[str, Status]  # the staff's explanations, by their texts in the form of `letters`
 
     def cell(self, row: int, column: int) -> str: ...
     def cells(self, row: int, *kinds: str) -> list[str]: ...
@@ -83,6 +90,13 @@ class Platform:
         """Whether a table is this platform's class list."""
         return False
 
+    def unread_columns(self, table: ClassList) -> tuple[str, list[int]] | None:
+        """The English title of a column that this platform's class list needs, and the unknown columns that may be it.
+
+        None if the table lacks no such column, or does not look like this platform's.
+        """
+        return None
+
     def is_test_student(self, name: str) -> bool:
         """Whether a row is the platform's own."""
         return name == "Student, Test"  # Canvas's, which people copy into their own lists
@@ -90,6 +104,18 @@ class Platform:
     def status(self, table: ClassList, row: int) -> Status:
         """Whether a student has handed something in."""
         return ""
+
+    def status_text(self, table: ClassList, row: int) -> str:
+        """The words from which `status` is read."""
+        return ""
+
+    def time_of_attempt(self, table: ClassList, row: int) -> str:
+        """The time of a student's last attempt as the class list writes it; "" if the list lacks it."""
+        return "".join(table.cells(row, "submitted")[:1])
+
+    def has_extension(self, table: ClassList, row: int) -> bool:
+        """Whether a row without dates mentions an extension."""
+        return False
 
     def is_late(self, table: ClassList, row: int) -> bool | None:
         """Whether a student was late, according to a row without dates; None if the row does not tell."""

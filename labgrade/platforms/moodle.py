@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import ClassList, ExportName, Gradebook, HandedInFile, Platform, Score, Status
+from labgrade.platforms.moodle_statuses import STATUSES
 
 MAX_SECONDS_APART = 60  # between two files of one download
 
@@ -16,13 +17,12 @@ MAX_SECONDS_APART = 60  # between two files of one download
 FILE_NAME = re.compile(
     r"(?P<student>[^.].*?)(?:_(?P<id>\d+))?_assignsubmission_(?:file|(?P<text>onlinetext))(?:_(?P<file>.*))?", re.DOTALL
 )
-TIME = re.compile(r"-|.{0,40}\d{4}.{0,30}\d:\d\d.{0,10}")  # "Friday, 18 December 2026, 9:15 PM", or none
+TIME = re.compile(r"-|.{0,40}\d{4}.{0,30}\d[:.]\d\d.{0,10}")  # "Friday, 18 December 2026, 9:15 PM", or none
 PARENTHESES = re.compile(r"[(\uff08].+[)\uff09]$")  # at the end of a text; Chinese has wide ones
 
-# Texts of a worksheet in several languages, in the form of `letters`
-NO_SUBMISSION = re.compile(
-    "nosubmission|keineabgabe|pasdetravailremis|sinentrega|geeningestuurdeopdracht|nenhumenvio|naosubmetido"
-)
+DATE = re.compile(r"\d{4}|\d[-:./]\d")  # a part of a date or of a time of day, which no duration has
+
+# "No" in several languages, in the form of `letters`
 NO = re.compile("no|nein|non|nee|nej|nei|nie|ne|nem|nao|nu|ei|нет|否|いいえ")
 
 COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
@@ -51,32 +51,58 @@ class Moodle(Platform):
     def has_exported(self, table: ClassList) -> bool:
         return {"participant", "status"} <= set(table.columns.values())
 
+    def unread_columns(self, table: ClassList) -> tuple[str, list[int]] | None:
+        """A worksheet begins with the identifiers. The names follow them, unless the assignment is anonymous."""
+        kinds = set(table.columns.values())
+        if table.columns.get(0) != "participant":
+            return None
+        rows = range(table.header + 1, len(table.rows))
+        texts = [c for c in table.unknown if any(re.search(r"[^\W\d]", table.cell(row, c)) for row in rows)]
+        texts = [c for c in texts if c not in _columns_with_times(table)]
+        if texts and "status" not in kinds:
+            return "Status", texts
+        return ("Name", [1]) if 1 in texts and not {"name", "last"} & kinds else None
+
     def status(self, table: ClassList, row: int) -> Status:
         """Read the status in the language of the course (gradingtable.php).
 
-        Only a draft has a remark in parentheses: "Draft (not submitted)", "Entwurf (nicht abgegeben)". Without a
-        submission there is a dash in "Last modified (submission)", the first of the two titles with parentheses.
+        Two statuses show in any language. Only a draft has a remark in parentheses: "Draft (not submitted)", "Entwurf
+        (nicht abgegeben)". Without a submission there is a dash in place of its time.
         """
-        if not (parts := _parts_of_status(table, row)):
+        if not (text := self.status_text(table, row)):
             return ""
-        times = [table.cell(row, c) for c, title in enumerate(table.titles) if PARENTHESES.search(title)]
-        if PARENTHESES.search(parts[0]):
+        if status := table.statuses.get(letters(text)) or STATUSES.get(letters(text)):
+            return status
+        if PARENTHESES.search(text):
             return "draft"
-        if NO_SUBMISSION.fullmatch(letters(parts[0])) or (len(times) == 2 and times[0] == "-"):
-            return "no submission"
-        return "submitted"
+        return "no submission" if self.time_of_attempt(table, row) == "-" else "unknown"
+
+    def status_text(self, table: ClassList, row: int) -> str:
+        """The first part of the cell, unless the assignment takes no files.
+
+        Then the cell may begin with an extension, or with the state of a marking workflow, which a column repeats.
+        """
+        first = "".join(_parts_of_status(table, row)[:1])
+        is_workflow = any(table.cell(row, c) == first for c in table.unknown)
+        return "" if is_workflow or DATE.search(first) else first
+
+    def time_of_attempt(self, table: ClassList, row: int) -> str:
+        columns = _columns_with_times(table)
+        return table.cell(row, columns[0]) if len(columns) == 2 else super().time_of_attempt(table, row)
+
+    def has_extension(self, table: ClassList, row: int) -> bool:
+        return any(map(DATE.search, _parts_of_status(table, row)))
 
     def is_late(self, table: ClassList, row: int) -> bool | None:
-        """Read "Submitted for grading - 2 hours late - Extension granted until: ...".
+        """Read "Submitted for grading - 2 hours late - Graded - Extension granted until: ...".
 
-        A part with a number that is no year is the delay: only extensions have years. Without a submission, this
-        part counts the time up to the worksheet's download.
+        The delay is the second part, and the only one with a number and without a date. Other statuses have such a
+        part, too, but it is about no file: it counts up to the reopening, or up to the worksheet's download.
         """
-        if self.status(table, row) in ("", "no submission"):
+        if self.status(table, row) not in ("submitted", "draft"):
             return None
-        return any(
-            re.search(r"\d", part) and not re.search(r"\d{4}", part) for part in _parts_of_status(table, row)[1:]
-        )
+        second = "".join(_parts_of_status(table, row)[1:2])
+        return bool(re.search(r"\d", second)) and not DATE.search(second)
 
     def maximum_cells(self, table: ClassList, row: int, column: int) -> list[str]:
         return [*table.cells(row, "max"), table.cell(row, column + 1)]
@@ -110,7 +136,11 @@ class Moodle(Platform):
         return [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {names}"] if names else []
 
 
+def _columns_with_times(table: ClassList) -> list[int]:
+    """Find "Last modified (submission)" and "Last modified (grade)", the only titles that end with parentheses."""
+    return [c for c, title in enumerate(table.titles) if PARENTHESES.search(title)]
+
+
 def _parts_of_status(table: ClassList, row: int) -> list[str]:
-    return [
-        part.strip() for cell in table.cells(row, "status")[:1] for part in re.split(r" [-\u2013\u2014](?= |$)", cell)
-    ]
+    cell = "".join(table.cells(row, "status")[:1])
+    return [part.strip() for part in re.split(r" [-\u2013\u2014](?= |$)", cell)]

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from labgrade.base.errors import GradingError
 from labgrade.results.grades import has_score, read_grades
 from labgrade.store.grades_folder import SCORES, own_file
+from labgrade.students.matching import joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 
@@ -27,8 +28,11 @@ class WrittenScores(NamedTuple):
     paths: dict[Hashable, str]  # of all submissions, by their names
 
 
-def read_scores(out: Path) -> WrittenScores | None:
-    """Read the scores that any release has written; None if the folder has none, or they cannot be read."""
+def read_scores(out: Path, roster: Roster | None) -> WrittenScores | None:
+    """Read the scores that any release has written; None if the folder has none, or they cannot be read.
+
+    The upload has the titles of `roster`, so it needs the same meanings.
+    """
     try:
         grades, grading = read_grades(out)
     except GradingError:
@@ -41,7 +45,7 @@ def read_scores(out: Path) -> WrittenScores | None:
         return WrittenScores(of_submissions, None, paths)
     of_students: dict[Hashable, Entry] = {}
     with contextlib.suppress(GradingError):  # a file without scores has no students
-        table = Roster.read(file)
+        table = Roster.read(file, roster.meanings) if roster else Roster.read(file)
         column = ScoreColumn(table, grading.assignment).index
         of_students = {x.who: Entry(x.label, cell) for x in table.students if (cell := table.cell(x.row, column))}
     return WrittenScores(of_submissions, of_students, paths)
@@ -67,7 +71,7 @@ def _differences(old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry]) -
     ]
     lost = [f"{label}: {score} before, no score now" for key, (label, score) in old.items() if key not in new]
     if added := [f"{label} ({score})" for key, (label, score) in new.items() if key not in old]:
-        lines.append(f"new: {', '.join(added)}")
+        lines.append(f"new: {joined_names(added)}")
     if lost:
         lines += [*lost, "an upload clears no score: if the platform has one that should go, clear it there"]
     return lines

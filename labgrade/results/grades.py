@@ -24,6 +24,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
+from labgrade.students.lateness import why_lateness_is_open
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Stage
@@ -190,13 +191,16 @@ def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
-    if question := open_question(s, graded_class.matches, shlex.quote(out)):
+    if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
+        return question
+    students = graded_class.matches.students.get(s.name, ())
+    if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students)):
         return question
     if s.undecided:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
         return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
-        return "its hunt has not run. Run `grade` again"
+        return "the hunt has not run. Run `grade` again"
     return ""
 
 

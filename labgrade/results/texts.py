@@ -21,7 +21,7 @@ from labgrade.results.grades import (
     paper_summary,
     read_grades,
 )
-from labgrade.students.matching import Matches
+from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Roster, Student
 from labrpc.harness.wording import counted, listed, shown_seeds
 from labrun.command_line import shell
@@ -231,7 +231,7 @@ def scores_from_partners(names: Iterable[str], matches: Matches) -> list[str]:
 
 
 def _labels(students: Iterable[Student]) -> str:
-    return ", ".join(dict.fromkeys(student.label for student in students))
+    return joined_names(list(dict.fromkeys(student.label for student in students)))
 
 
 def missing_submissions(

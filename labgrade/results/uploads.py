@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -78,7 +78,7 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
         uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]
     if agenda.questions:
         uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
-    changes = [f"  {line}" for line in describe_changes(before, read_scores(out))]
+    changes = [f"  {line}" for line in describe_changes(before, read_scores(out, results.roster))]
     return [*agenda_lines(agenda, grades), *(["", "changed scores:", *changes] if changes else []), "", *uploads]
 
 
@@ -180,7 +180,11 @@ def _questions(results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
     if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
-    yield from (f"{name} has no score yet: {g.withheld}" for name, g in results.grades.items() if g.withheld)
+    withheld = defaultdict(list)  # names, by the reason
+    for g in (g for g in results.grades.values() if g.withheld):
+        withheld[g.withheld].append(g.name)
+    for reason, names in withheld.items():
+        yield f"{listed(names)} {'has' if len(names) == 1 else 'have'} no score yet: {reason}"
     if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
         yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:

@@ -11,6 +11,7 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission, examine
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
+KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by")  # if a name is read anew
 
 
 def is_handed_in_now(s: Submission, roster: Roster | None) -> bool:
@@ -34,6 +35,6 @@ def reread(s: Submission, read: NameReader) -> Submission:
     again = examine(s.name, files, s.decisions, s.piece)
     if again.path != s.path or not set(filter(os.path.lexists, s.paths)) <= set(again.paths):
         return s
-    kept = {name: getattr(s, name) for name in ("late", "packages", "own_tests", "is_newer_than_list", "replaced_by")}
+    kept = {name: getattr(s, name) for name in KEPT}
     is_same_file = again.only_file and again.digest == s.digest  # earlier releases did not store `only_file`
     return replace(again, **kept) if is_same_file or again.has_same_files(s) else s

@@ -21,6 +21,7 @@ from labgrade.store.grades_folder import (
 from labgrade.store.trial_results import STAGES, Graded
 from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
+from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
 from labrun.scoring import Counted
@@ -47,9 +48,11 @@ class GradedClass:
     news: list[str] = field(default_factory=list)  # changes that a person should know about
     out_of_time: bool = False  # whether there was no time for some trials
     matches: Matches = field(init=False)
+    question_about_list: str = field(init=False)  # holds back all scores; "" if the class list is understood
 
     def __post_init__(self) -> None:
         self.matches = match([graded.submission for graded in self], self.roster)
+        self.question_about_list = question_about_list(self.roster, self.out, self.grading)
 
     def __iter__(self) -> Iterator[Graded]:
         return iter(self.submissions.values())

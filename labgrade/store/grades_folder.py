@@ -37,13 +37,13 @@ from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path
 from labrun.labs import with_parts
 
-ROSTER, GROUPS = "roster.csv", "groups.csv"
+ROSTER, GROUPS, MEANINGS = "roster.csv", "groups.csv", "meanings.json"
 SCORES = "scores.csv"
 PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
     *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", "lock"),
-    *(ROSTER, GROUPS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
+    *(ROSTER, GROUPS, MEANINGS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
 

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
+from labgrade.platforms import gradescope
 from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now
 from labgrade.store.grades_folder import RESERVED, disk_errors, read_submissions
 from labgrade.store.resubmissions import continued, is_older_attempt, with_known_names
-from labgrade.students.lateness import is_late
-from labgrade.students.matching import Matches, find, match
+from labgrade.students.lateness import with_decision, with_lateness
+from labgrade.students.matching import Matches, find, joined_names, match
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.submissions.archives import kind_by_name, names_in_zip
@@ -49,16 +50,20 @@ def read_class(
         raise GradingError(f"there is no file or folder {listed(missing)}: check the paths. Nothing was graded")
     earlier = read_submissions(out)
     read = NameReader(roster, earlier.values())
-    selected, notes = _select_submissions(paths, [*others, out], read)
+    absolute = [Path(os.path.abspath(path)) for path in paths]
+    receipts = gradescope.read_receipts(absolute)
+    selected, notes = _select_submissions(absolute, [*others, out], read, receipts)
     if not selected:
-        raise GradingError(f"there is no submission to grade: {notes[0]}")
+        raise GradingError(
+            f"there is no submission to grade: {notes[0] if notes else 'name the folders of the export'}"
+        )
     for name in [name for name, s in earlier.items() if is_handed_in_now(s, roster)]:
         earlier[name] = brought_back(earlier[name])
         notes.append(BACK.format(name))
     with disk_errors(out):
-        found = look(selected, (*RESERVED, *earlier), read, piece)
+        found = look(selected, (*RESERVED, *earlier), read, piece, receipts)
         first = found[0]
-        if len(found) == 1 and first.path.is_dir() and not first.platform and first.reason:
+        if len(found) == 1 and first.path.is_dir() and not (first.platform or first.receipt) and first.reason:
             doubt = f"if this folder holds several submissions, name {_files_in(first.path)}"
             found = [replace(first, doubts=(*first.doubts, doubt))]
         found = [continued(s, earlier.get(s.name)) for s in with_known_names(found, earlier, roster)]
@@ -86,16 +91,20 @@ def apply_options(
             raise GradingError(f"{option} {min(unknown)}: the submissions are {', '.join(s.name for s in among)}")
     decided = {name: name in late for name in (*late, *on_time)}
     return [
-        replace(s, late=decided[s.name]).deciding(late=decided[s.name]) if s.name in decided else s for s in selected
+        with_decision(s, matches.students.get(s.name, ()), decided[s.name]) if s.name in decided else s
+        for s in selected
     ]
 
 
 def with_facts(s: Submission, matches: Matches) -> Submission:
     """Add whether a submission is late. One that did not come from a platform also gets its students' names and IDs."""
     students = matches.students.get(s.name, ())
-    s = replace(s, late=is_late(s, students), replaced_by=matches.replaced.get(s.name, s.replaced_by))
+    s = replace(with_lateness(s, students), replaced_by=matches.replaced.get(s.name, s.replaced_by))
     if s.platform:
         return s
+    if s.receipt and not students:
+        names, ids = [x.label for x in s.receipt.submitters], [x.id for x in s.receipt.submitters if x.id]
+        return replace(s, student=joined_names(names), id=", ".join(ids))
     return replace(s, student=matches.names(s.name), id=", ".join(id for x in students for id in x.ids[:1]))
 
 
@@ -104,7 +113,9 @@ def _with_stored(found: Sequence[Submission], stored: Mapping[str, Submission]) 
     return [s for s in {**stored, **{s.name: s for s in found}}.values() if not s.decisions.removed]
 
 
-def _select_submissions(paths: Sequence[str], others: Iterable[Path], read: ReadName) -> tuple[list[Path], list[str]]:
+def _select_submissions(
+    paths: Sequence[Path], others: Iterable[Path], read: ReadName, with_receipt: Collection[Path]
+) -> tuple[list[Path], list[str]]:
     """The paths that are submissions, and notes about those that are not. Raises GradingError.
 
     `others` are files and folders of the course, such as the policy, that may lie among the submissions.
@@ -113,14 +124,20 @@ def _select_submissions(paths: Sequence[str], others: Iterable[Path], read: Read
     left_out: list[Path] = []
     exports: list[tuple[Path, set[object], str]] = []
     not_submissions = {path.resolve() for path in others}
-    for path in (Path(os.path.abspath(path)) for path in paths):
-        if is_ignored(path.name) or path.resolve() in not_submissions or (path / "grading.json").is_file():
+    from_gradescope = {path.parent for path in with_receipt}
+    replaced: list[str] = []  # remains of an export over which a newer one was unpacked
+    for path in (path for path in paths if not (path.name == gradescope.METADATA and path.parent in from_gradescope)):
+        if path in with_receipt:
+            found.append(path)
+        elif path.parent in from_gradescope and gradescope.FOLDER.fullmatch(path.name):
+            replaced.append(path.name)
+        elif is_ignored(path.name) or path.resolve() in not_submissions or (path / "grading.json").is_file():
             left_out.append(path)
         elif read(path.name).who is None and (export := _students_in(path, read)):
             exports.append((path, *export))
         else:
             found.append(path)
-    students = {read(path.name).who for path in found}
+    students = {read(path.name).who or path.name for path in found}
     for path, inside, below in exports:
         if not inside <= students:  # otherwise it lies beside its unpacked files
             folder, what_to_do = path, "name the files in it,"
@@ -129,8 +146,11 @@ def _select_submissions(paths: Sequence[str], others: Iterable[Path], read: Read
             what = f"{one_line(str(path))} holds the submissions of {len(inside)} students"
             raise GradingError(f"{what}: {what_to_do} {_files_in(folder / below)}")
         left_out.append(path)
-    names = listed([path.name for path in left_out])
-    return found, [f"left out, because they are no submissions: {names}"] if left_out else []
+    reasons = {
+        "they are no submissions": [path.name for path in left_out],
+        f"{gradescope.METADATA} does not list them": replaced,
+    }
+    return found, [f"left out, because {reason}: {listed(names)}" for reason, names in reasons.items() if names]
 
 
 def _students_in(path: Path, read: ReadName) -> tuple[set[object], str] | None:
@@ -141,10 +161,12 @@ def _students_in(path: Path, read: ReadName) -> tuple[set[object], str] | None:
     elif kind_by_name(path.name) == "zip":
         names = names_in_zip(path)
     for depth in (0, 1):
-        parts = [parts for name in names if len(parts := name.split("/")) > depth and read(parts[depth]).who]
-        students: set[object] = {read(p[depth]).who for p in parts}
+        entries = {parts[depth]: parts[0] for name in names if len(parts := name.split("/")) > depth}
+        students: dict[object, str] = {read(name).who: top for name, top in entries.items() if read(name).who}
+        if gradescope.METADATA in entries:
+            students = {name: top for name, top in entries.items() if gradescope.FOLDER.fullmatch(name)}
         if len(students) > 1:
-            return students, "" if depth == 0 else parts[0][0]
+            return set(students), "" if depth == 0 else next(iter(students.values()))
     return None
 
 

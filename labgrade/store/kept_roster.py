@@ -1,21 +1,36 @@
-"""The class list and the list of groups, which a grades folder keeps for later commands."""
+"""The class list, the list of groups and the staff's `Meanings`, which a grades folder keeps for later commands."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
+import msgspec
+
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
-from labgrade.store.grades_folder import GROUPS, ROSTER, disk_errors, own_file
+from labgrade.store.grades_folder import GROUPS, MEANINGS, ROSTER, disk_errors, own_file
 from labgrade.students.matching import add_groups
+from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.roster import Roster
+from labgrade.students.roster_columns import title_key
+from labrpc.harness.wording import listed
 
 
-def load_roster(out: Path, roster_file: Path | None = None, groups_file: Path | None = None) -> Roster | None:
-    """Read the class list with its groups. The copies in `out` stand for files not given. Raises GradingError."""
-    roster, groups = _read(roster_file, own_file(out, ROSTER)), _read(groups_file, own_file(out, GROUPS))
-    if groups_file and not roster:
-        raise GradingError("--groups requires a class list: add --roster")
+def load_roster(
+    out: Path, roster_file: Path | None = None, groups_file: Path | None = None, explained: Meanings = NO_MEANINGS
+) -> Roster | None:
+    """Read the class list with its groups. The copies in `out` stand for files not given. Raises GradingError.
+
+    `explained` adds to the meanings that `out` has.
+    """
+    meanings = _kept_meanings(out) | explained
+    roster = _read(roster_file, own_file(out, ROSTER), meanings)
+    groups = _read(groups_file, own_file(out, GROUPS), meanings)
+    if not roster and (groups_file or explained != NO_MEANINGS):
+        raise GradingError("--groups, --column and --status require a class list: add --roster")
+    titles = [title for table in (roster, groups) if table for title in table.titles]
+    if absent := explained.columns.keys() - set(map(title_key, titles)):
+        raise GradingError(f"--column: there is no title {min(absent)!r}; the titles are {listed(titles, len(titles))}")
     if roster and groups:
         add_groups(roster, groups)
     return roster
@@ -29,8 +44,18 @@ def keep_roster(out: Path, roster: Roster) -> bool:
         replace_file(file, roster.data)
         if roster.groups_data:
             replace_file(own_file(out, GROUPS), roster.groups_data)
+        if roster.meanings != NO_MEANINGS:
+            replace_file(own_file(out, MEANINGS), msgspec.json.encode(roster.meanings))
     return is_new
 
 
-def _read(given: Path | None, kept: Path) -> Roster | None:
-    return Roster.read(given or kept) if given or kept.is_file() else None
+def _read(given: Path | None, kept: Path, meanings: Meanings) -> Roster | None:
+    return Roster.read(given or kept, meanings) if given or kept.is_file() else None
+
+
+def _kept_meanings(out: Path) -> Meanings:
+    file = own_file(out, MEANINGS)
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=Meanings) if file.is_file() else NO_MEANINGS
+    except (OSError, msgspec.MsgspecError):
+        raise GradingError(f"{file} is damaged: delete it, and pass --column and --status again") from None

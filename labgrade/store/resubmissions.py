@@ -9,8 +9,10 @@ from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.platforms.common import HandedInFile
+from labgrade.platforms.gradescope import read_receipts
 from labgrade.store.grades_folder import read_earlier_attempts
 from labgrade.students.matching import match
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import ReadName, group_files, names_a_person
 from labgrade.submissions.last_attempt import last_attempt, newest_upload
@@ -33,6 +35,10 @@ def with_known_names(
         """A student's name may change, and it appears when an anonymous grading ends."""
         return bool(s.platform and s.id) and (s.platform, s.id) == (known.platform, known.id)
 
+    def has_same_submitters(s: Submission, known: Submission) -> bool:
+        """Gradescope gives each attempt a new folder."""
+        return bool(s.receipt and known.receipt and s.receipt.submitters == known.receipt.submitters != ())
+
     def is_moved(s: Submission, known: Submission) -> bool:
         if _file_of(s) != _file_of(known):
             return False
@@ -43,7 +49,7 @@ def with_known_names(
         people = {student.who for student in now.students.get(s.name, ())} & now.have_own & before.have_own
         return any(known.name in before.submissions[who] for who in people)
 
-    for fits in (is_same, is_renamed, is_moved, is_of_same_student):
+    for fits in (is_same, is_renamed, has_same_submitters, is_moved, is_of_same_student):
         for s in (s for s in found if s.name not in names):
             free = [known for known in earlier.values() if fits(s, known) and known.name not in names.values()]
             if free:
@@ -56,11 +62,11 @@ def continued(s: Submission, before: Submission | None) -> Submission:
     if before is None:
         return s
     if before.decisions.rejected:
-        s = examine(s.name, s.handed_in, before.decisions, s.piece)
+        s = replace(examine(s.name, s.handed_in, before.decisions, s.piece), receipt=s.receipt)
     return _with_decisions_of(before, s)
 
 
-def examine_again(stored: Submission, read: ReadName, file: str | None = None) -> Submission:
+def examine_again(stored: Submission, read: NameReader, file: str | None = None) -> Submission:
     """Examine the files of a stored submission as they are now. Raises GradingError.
 
     `file` is one of its several solutions, which counts from now on, or the path of a file that replaces them.
@@ -77,14 +83,22 @@ def examine_again(stored: Submission, read: ReadName, file: str | None = None) -
     s = _with_decisions_of(stored, examine(stored.name, files, stored.decisions, stored.piece))
     if s.upload < stored.upload:  # Canvas accepts feedback only for a file of the last attempt
         s = s.deciding(replaced_upload=stored.upload)
-    if s.platform or (s.path == stored.path and not stored.has_substitute):
+    s = replace(s, receipt=read_receipts([s.path]).get(s.path, stored.receipt))
+    if s.platform or s.receipt or (s.path == stored.path and not stored.has_substitute):
         return s
     # The file's name does not tell whose it is, or that Canvas has marked the submission as late
     if not stored.platform and not s.decisions.assigned:
-        s = s.deciding(assigned=(stored.id or stored.student).partition(", ")[0])
+        s = s.deciding(assigned=_first_student(stored, read))
     if stored.export_name.late:
         s = s.deciding(late=stored.late)
     return replace(s, platform=stored.platform, student=stored.student, id=stored.id)
+
+
+def _first_student(s: Submission, read: NameReader) -> str:
+    """The ID or name of a submission's first student. A comma may separate two names, or belong to one."""
+    name = s.student.partition("; ")[0]
+    is_one_name = not s.id and read.lookup is not None and bool(read.lookup.called(name))
+    return name if is_one_name else (s.id or name).partition(", ")[0]
 
 
 def _replacing_files(stored: Submission, file: Path, read: ReadName) -> list[HandedInFile]:
@@ -108,7 +122,9 @@ def _replacing_files(stored: Submission, file: Path, read: ReadName) -> list[Han
 def _with_decisions_of(before: Submission, s: Submission) -> Submission:
     """Carry over the staff's decisions, and what is known of the submission's lateness."""
     s = replace(s, late=before.late, is_newer_than_list=before.is_newer_than_list, decisions=before.decisions)
-    return s if s.has_same_files(before) else s.deciding(removed=False, answered_status="")
+    if s.has_same_files(before):
+        return replace(s, known_timing=before.known_timing)
+    return s.deciding(removed=False, answered_status="")
 
 
 def is_older_attempt(s: Submission, stored: Submission, out: Path) -> bool:

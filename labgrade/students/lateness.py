@@ -1,49 +1,148 @@
-"""Which submissions are late.
+"""Decide which submissions are late.
 
-A person's decision (`--late`, `--on-time`) comes first, then the class list (its dates, or Moodle's status), then the
-word LATE in the name that Canvas gave the newest file. Gradescope has the dates in a file beside the submission.
+Lateness belongs to the graded files. A class list describes a student's last attempt, which may be a later one, or an
+empty one that the staff has opened. So a submission keeps the `Timing` that a list has told about its files.
+
+The staff's decision (`--late`, `--on-time`) comes first, then this timing, then the word LATE in the name that Canvas
+gave the newest file. In Gradescope's autograder, a file beside the submission has the dates.
 """
 
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
-from labgrade.students.matching import Matches
+from labgrade.base.spelling import words
+from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Student
-from labgrade.submissions.submission import Submission
+from labgrade.students.roster_dates import misses
+from labgrade.submissions.submission import Submission, Timing
 from labrpc.harness.wording import listed
 
+DECIDE = "`return --late NAME` or `--on-time NAME`"
+NEWER_FILE = "{} came after the class list, which tells who was late: pass a current one to `return`"
+NEWER_ATTEMPT = (
+    "the files of {} came in time, but the class list has a late attempt now. Download the submissions again and "
+    f"`grade` them, or decide with {DECIDE}"
+)
+NO_TIME = (
+    "the class list has no time of submission for {}: these count as in time. "
+    f"Decide with {DECIDE}, or add the times in a column Submitted"
+)
+NO_DUE_DATE = (
+    "Gradescope's export has no due date, so {} count as in time. Pass `return` a class list with a column Due, or "
+    "Gradescope's table of grades"
+)
 
-def is_late(s: Submission, students: Sequence[Student]) -> bool:
-    """Whether a submission is late. `students` are its rows in the class list."""
+
+def with_lateness(s: Submission, students: Sequence[Student]) -> Submission:
+    """Decide whether a submission is late, and remember its timing. `students` are its rows in the class list."""
+    known, told = _known_timing(s, students), _told_timing(s, students)
+    if told and _is_final(s, students) and not _is_later_attempt(told, known):
+        s, known = replace(s, known_timing=told), told
     if s.decisions.late is not None:
-        return s.decisions.late
-    told = [student.late for student in students if student.late is not None]
-    return any(told) if told else s.export_name.late
+        return replace(s, late=s.decisions.late)
+    timing = known or told
+    return replace(s, late=timing.late if timing else s.export_name.late)
+
+
+def with_decision(s: Submission, students: Sequence[Student], late: bool) -> Submission:
+    """Apply `--late` or `--on-time`. While the attempt is reopened, the decision is only about the present files."""
+    if s.decisions.late is None and _is_reopened(students) and not _told_timing(s, students):
+        return replace(s, late=late, known_timing=Timing(late, "", _names(students), is_decided=True))
+    return replace(s, late=late).deciding(late=late)
+
+
+def _is_reopened(students: Sequence[Student]) -> bool:
+    return any(student.status == "reopened" for student in students)
+
+
+def _known_timing(s: Submission, students: Sequence[Student]) -> Timing | None:
+    """The stored timing, unless it came from the rows of other students."""
+    return s.known_timing if s.known_timing and set(s.known_timing.students) & set(_names(students)) else None
+
+
+def _told_timing(s: Submission, students: Sequence[Student]) -> Timing | None:
+    """The timing in the class list. If a submission has several rows, a late one counts."""
+    told = [row for student in students if (row := _read_row(s, student))]
+    return Timing(*max(told), _names(students)) if told else None
+
+
+def _read_row(s: Submission, student: Student) -> tuple[bool, str] | None:
+    """Whether a student's row makes a submission late, and the time of the attempt; None if the row does not tell."""
+    if s.receipt and s.receipt.time and student.deadlines:
+        late, time = misses(s.receipt.time, student.deadlines), s.receipt.time.isoformat()
+    else:
+        late, time = student.late, student.time
+        if s.receipt and student.submission not in ("", s.receipt.number):
+            late = None
+    return None if late is None else (late, time)
+
+
+def _names(students: Sequence[Student]) -> tuple[str, ...]:
+    return tuple(" ".join(sorted(words(student.label))) for student in students)
+
+
+def _is_final(s: Submission, students: Sequence[Student]) -> bool:
+    """Whether the class list knows of these files, and they are handed in or accepted. A draft may become late."""
+    is_draft = any(student.status == "draft" for student in students) and s.decisions.answered_status != "draft"
+    return not (is_draft or s.is_newer_than_list)
+
+
+def _is_later_attempt(told: Timing, known: Timing | None) -> bool:
+    """Whether a class list has a late attempt for files that were in time, and the attempt may be another one.
+
+    The opposite change is always an extension: if a student's last attempt is in time, so is every earlier one.
+    """
+    return known is not None and told.late and not known.late and not (told.time and told.time == known.time)
+
+
+def why_lateness_is_open(s: Submission, students: Sequence[Student]) -> str:
+    """The question that holds back a score because the class list cannot tell its lateness; "" if there is none."""
+    if s.decisions.late is not None or _known_timing(s, students) or _told_timing(s, students):
+        return ""
+    if _is_reopened(students):
+        return f"the attempt was reopened, so the class list does not tell when the files came. Decide with {DECIDE}"
+    if s.receipt and any(student.submission for student in students):
+        return (
+            f"the class list is about another attempt. Download it and the submissions again, or decide with {DECIDE}"
+        )
+    if s.receipt and s.receipt.time and any(student.has_due_date for student in students):
+        return (
+            "the due date may be before or after the submission. Write the class list's dates with their time zone, "
+            "like 2026-12-31 23:59 -05:00, and pass it to `return`"
+        )
+    return ""
 
 
 def questions_about_lateness(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:
-    """Ask about submissions whose lateness the class list contradicts, or cannot know."""
-    newer, without_time = [], []
+    """Ask about submissions whose lateness the class list contradicts, or cannot know. They keep their scores."""
+    names = defaultdict(list)  # by the question
     for s in (s for s in submissions if s.decisions.late is None):
         students = matches.students.get(s.name, ())
-        is_told = any(student.late is not None for student in students)
-        if s.late and (doubt := _reason_to_be_in_time(s, students)):
+        is_decided = s.known_timing and s.known_timing.is_decided
+        if s.late and not is_decided and (doubt := _reason_to_be_in_time(s, students)):
             yield f"{s.name} counts as late, but {doubt}: decide with `return --on-time NAME` or `--late NAME`"
-        elif is_told and s.is_newer_than_list:
-            newer.append(s.name)
-        elif not is_told and not s.platform.marks_late_files and any(map(_has_deadline, students)):
-            without_time.append(s.name)
-    if newer:
-        yield f"{listed(newer)} came after the class list, which tells who was late: pass a current one to `return`"
-    if without_time:
-        yield (
-            f"the class list has no time of submission for {listed(without_time)}: these count as in time. Decide with "
-            "`return --late NAME` or `--on-time NAME`, or add the times in a column Submitted"
-        )
+        elif question := _question_about_list(s, students):
+            names[question].append(s.name)
+    yield from (question.format(listed(asked)) for question, asked in names.items())
+
+
+def _question_about_list(s: Submission, students: Sequence[Student]) -> str:
+    known, told = _known_timing(s, students), _told_timing(s, students)
+    if told and s.is_newer_than_list:
+        return NEWER_FILE
+    if told and _is_later_attempt(told, known) and all(student.status != "draft" for student in students):
+        return NEWER_ATTEMPT
+    if known or told or s.platform.marks_late_files:
+        return ""
+    if any(map(_has_deadline, students)):
+        return NO_TIME
+    return NO_DUE_DATE if s.receipt else ""
 
 
 def _has_deadline(student: Student) -> bool:
@@ -58,10 +157,11 @@ def _reason_to_be_in_time(s: Submission, students: Sequence[Student]) -> str:
         return "the staff has chosen one of its attempts, and the class list tells only about the last one"
     if s.platform.lists_status and s.decisions.assigned:
         return "it was assigned to its student, whose row in the class list may not be about this file"
-    if in_time := [student.label for student in students if student.late is False]:
-        return f"the class list says that {listed(in_time)} was in time"
-    if extended := [student.label for student in students if student.has_extension and student.late is None]:
-        return f"{listed(extended)} has an extension, and the class list has no time in a column Submitted"
+    rows = {student: _read_row(s, student) for student in students}
+    if in_time := [student.label for student, row in rows.items() if row and not row[0]]:
+        return f"the class list says that {joined_names(in_time)} was in time"
+    if extended := [student.label for student, row in rows.items() if student.has_extension and not row]:
+        return f"{joined_names(extended)} has an extension, and the class list does not tell when these files came"
     return ""
 
 

@@ -23,6 +23,7 @@ from typing import NamedTuple
 
 from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import ExportName
+from labgrade.platforms.gradescope import Submitter
 from labgrade.students.roster import Roster, Student
 from labgrade.students.roster_columns import KINDS
 from labgrade.submissions.export_names import GENERAL, general_names, names_a_person, without_suffix
@@ -92,6 +93,13 @@ class Lookup:
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
         text = stem if names_a_person(stem, s.piece) else s.path.parent.name
         return self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
+
+    def clues_about(self, submitter: Submitter) -> list[Clue]:
+        """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike."""
+        id, email, name = (Clue(text, self.called(text)) for text in (submitter.id, submitter.email, submitter.name))
+        found = [clue for clue in (id, email, name) if clue.students]
+        is_stranger = submitter.name and not any(_shares_a_word(student, submitter.name) for student in id.students)
+        return [id, name] if found == [id] and is_stranger else found  # the same number may be a coincidence
 
     def _assigned_clues(self, s: Submission) -> list[Clue]:
         """The staff has named a student. If the file's name fits several groups, that also tells which one it is."""

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import ExportName, HandedInFile, Status
+from labgrade.platforms.gradescope import Submitter
 from labgrade.students.lookup import Clue, Lookup, each_once, fitting_all
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster, Student
@@ -21,6 +22,7 @@ from labgrade.submissions.submission import Submission, unexamined
 from labrpc.harness.wording import listed
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
+ASSIGN = "`assign` it, or correct the class list"
 
 
 @dataclass
@@ -40,7 +42,7 @@ class Matches:
 
     def names(self, submission: str) -> str:
         """The names of a submission's students, as the class list has them."""
-        return ", ".join(student.label for student in self.students.get(submission, ()))
+        return joined_names([student.label for student in self.students.get(submission, ())])
 
     def partners(self, submission: str) -> list[Student]:
         """The students who get a submission's score only because of their group."""
@@ -52,6 +54,11 @@ class Matches:
         students = self.authors.get(s.name) or self.students.get(s.name, [])
         found = [student.status for student in students if s.platform.lists_status]
         return "submitted" if "submitted" in found else next(filter(None, found), "")
+
+
+def joined_names(names: Sequence[str]) -> str:
+    """Join names with commas, or with semicolons if a name has a comma of its own."""
+    return ("; " if any("," in name for name in names) else ", ").join(names)
 
 
 def match(submissions: Collection[Submission], roster: Roster | None) -> Matches:
@@ -72,13 +79,15 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
     for s in submissions:
         if s.name in matches.unclear or read.was_misread(s):  # it has no score yet, and replaces no other submission
             matches.in_doubt |= {student.who for student in _possible_students(s, read, read.lookup)}
+        elif s.receipt and s.receipt.submitters:
+            _decide_by_receipt(matches, s, s.receipt.submitters, read.lookup)
         else:
             clues[s.name] = read.lookup.clues(s)
             _decide(matches, s, clues[s.name], teams)
     if unknown := [name for name, found in clues.items() if not found]:
         answer = "pass a newer class list to `return`, or `assign` or `remove` each"
         matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: {answer}")
-    if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues[name])]:
+    if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues.get(name, ()))]:
         whose = listed([f"{name} ({matches.students[name][0].label})" for name in guessed])
         answer = "Confirm or correct each with `assign`"
         matches.questions.append(f"check these students, whose files have only a part of the name: {whose}. {answer}")
@@ -112,10 +121,35 @@ def _decide(matches: Matches, s: Submission, clues: Sequence[Clue], teams: Colle
             matches.named_after_group.add(s.name)
     elif clues:
         matches.in_doubt |= {student.who for student in found}
-        told = f"it may belong to {_with_rows(fitting)}"
-        if not fitting:
-            told = ", but ".join(f"{clue.text!r} fits {_with_rows(clue.students) or 'nobody'}" for clue in clues)
-        matches.questions.append(f"nobody gets the score of {s.name}: {told}. `assign` it, or correct the class list")
+        matches.questions.append(f"nobody gets the score of {s.name}: {_describe(clues)}. {ASSIGN}")
+
+
+def _decide_by_receipt(matches: Matches, s: Submission, submitters: Sequence[Submitter], lookup: Lookup) -> None:
+    """Give a submission from Gradescope to each of its students, and ask about those who are unclear.
+
+    The student of `assign` takes the place of an unclear one, or else of all.
+    """
+    clues = {submitter: lookup.clues_about(submitter) for submitter in submitters}
+    unclear = [x for x in submitters if len({student.who for student in fitting_all(clues[x])}) != 1]
+    found = [student for x in submitters if x not in unclear for student in fitting_all(clues[x])]
+    if assigned := lookup.called(s.decisions.assigned):
+        found = [*found, *assigned] if unclear else assigned
+        unclear = unclear if len(unclear) > 1 else []
+    for submitter in unclear:
+        matches.in_doubt |= {student.who for student in each_once(clues[submitter])}
+        why = _describe(clues[submitter]) or "the class list lacks this student"
+        matches.questions.append(f"{submitter.label} does not get the score of {s.name}: {why}. {ASSIGN}")
+    if found:
+        people = frozenset(student.who for student in found)
+        matches.students[s.name] = matches.authors[s.name] = found
+        matches.owners[s.name] = people if len(people) > 1 else found[0].who
+
+
+def _describe(clues: Sequence[Clue]) -> str:
+    """Say why some clues do not point to one student."""
+    if fitting := fitting_all(clues):
+        return f"it may belong to {_with_rows(fitting)}"
+    return ", but ".join(f"{clue.text!r} fits {_with_rows(clue.students) or 'nobody'}" for clue in clues)
 
 
 def _with_rows(students: Iterable[Student]) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from labgrade.base.spelling import letters, words
-from labgrade.platforms.common import ExportName
+from labgrade.platforms.common import NOT_HANDED_IN, ExportName
 from labgrade.students.matching import Matches
 from labgrade.students.readings import choices
 from labgrade.students.roster import Student
@@ -26,7 +26,7 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
             f"list and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
         )
     status = matches.status(s)
-    if status in ("draft", "no submission") and status != s.decisions.answered_status:
+    if status in NOT_HANDED_IN and status != s.decisions.answered_status:
         return (
             f"its status in {s.platform.title}'s {s.platform.list_name} is {status!r}. Count it with "
             f"`accept {out} {s.name}`, leave it out with `remove {out} {s.name}`, or pass a newer list to `return`"

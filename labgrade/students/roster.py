@@ -13,7 +13,9 @@ import io
 import itertools
 import re
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 from labgrade.base.course_files import read_course_file
@@ -21,9 +23,10 @@ from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import NO_PLATFORM, Status
+from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates
+from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after
 from labrpc.harness.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
@@ -41,7 +44,7 @@ class Student:
     """A row of the class list."""
 
     row: int  # its place in the table, from 0
-    name: str  # "" if the class list has only IDs
+    name: str  # as the class list has it; "" if it has only IDs
     ids: tuple[str, ...]  # also login names
     email: str
     group: str  # "" if the student has none
@@ -52,6 +55,9 @@ class Student:
     has_extension: bool = False
     status: Status = ""
     group_cell: str = ""  # `group`, or a platform's own name for a group that is called "Solo" or the like
+    time: str = ""  # of the attempt that `late` describes, as the class list writes it
+    submission: str = ""  # Gradescope's number for that attempt
+    deadlines: tuple[datetime, ...] = ()  # the due date and the extension; empty if one of them cannot be read
 
     @property
     def who(self) -> object:
@@ -72,10 +78,11 @@ class Student:
 
         Moodle omits apostrophes in file names: "John OBrien".
         """
-        last_first = " ".join([*words(self.name)[-1:], *words(self.name)[:-1]])
-        names = (self.email, self.email.partition("@")[0], self.name, re.sub("['\u2019]", "", self.name), last_first)
-        hyphenated = " ".join(reversed(self.name.rpartition(" ")))  # "Al-Sayed Fatima", not "Sayed Fatima Al"
-        return list(filter(None, map(words, (*self.ids, *names, hyphenated))))
+        name = " ".join(reversed(self.name.split(", ", 1)))  # "Bos, Ada"; for "Ada Bos, Jr." `self.name` is right
+        last_first = " ".join([*words(name)[-1:], *words(name)[:-1]])
+        hyphenated = " ".join(reversed(name.rpartition(" ")))  # "Al-Sayed Fatima", not "Sayed Fatima Al"
+        names = (self.name, name, re.sub("['\u2019]", "", name), last_first, hyphenated)
+        return list(filter(None, map(words, (*self.ids, self.email, self.email.partition("@")[0], *names))))
 
     @functools.cached_property
     def names_in_files(self) -> set[tuple[str, ...]]:
@@ -90,24 +97,28 @@ class Student:
 class Roster:
     """A class list with the form of its file. Raises GradingError if it cannot be read."""
 
-    def __init__(self, data: bytes, file: str) -> None:
+    def __init__(self, data: bytes, file: str, meanings: Meanings = NO_MEANINGS) -> None:
         self.data = data
+        self.meanings = meanings
+        self.statuses: Mapping[str, Status] = meanings.statuses
         self.file = shown(file, NAME)
         self.groups_data = b""  # the file from which the students have their groups, if it is another one
         self.notes: list[str] = []
         text = self._decode(data)
         self.newline = next((end for end in ("\r\n", "\n", "\r") if end in text), "\n")
-        self.separator = max(SEPARATORS, key=lambda separator: _plausibility(_parse(text, separator)))
+        self.separator = max(SEPARATORS, key=lambda separator: _plausibility(_parse(text, separator), meanings))
         self.rows = _parse(text, self.separator)
         if len(self.rows) > MAX_ROWS or max(map(len, self.rows), default=0) > MAX_COLUMNS:
             limit = f"{MAX_ROWS:,} rows" if len(self.rows) > MAX_ROWS else f"{MAX_COLUMNS:,} columns"
             raise GradingError(f"{self.file} has more than {limit}, too many for a course: is it the right file?")
         self._check_quotes(text)
-        self.header, self.columns, _ = find_header(self.rows)
+        self.header, self.columns, _ = find_header(self.rows, meanings.columns)
         kinds = set(self.columns.values())
         if not (IDENTIFYING - {"first"}) & kinds:
-            raise GradingError(f"{self.file} has no column that is called Name, ID or Email: add a header")
+            answer = "add a header, or explain a title with --column 'TITLE=Name'"
+            raise GradingError(f"{self.file} has no column that is called Name, ID or Email: {answer}")
         self.titles = [cell.strip() for cell in self.rows[self.header]]
+        self.unknown = [c for c, title in enumerate(self.titles) if title and c not in self.columns]
         self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
         self.platform = next((platform for platform in PLATFORMS if platform.has_exported(self)), NO_PLATFORM)
         is_group_set = not self.platform and self.platform.user_column in map(letters, self.titles)  # from Canvas
@@ -120,19 +131,19 @@ class Roster:
         self.notes += self._notes_on_groups()
 
     @classmethod
-    def read(cls, file: Path) -> Roster:
+    def read(cls, file: Path, meanings: Meanings = NO_MEANINGS) -> Roster:
         try:
-            return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name)
+            return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name, meanings)
         except OSError as e:
             raise GradingError(f"{file}: {e.strerror}") from None
 
     def unknown_columns(self, assignment: str) -> list[str]:
         """A note about the columns that are not understood, if there are any. Platforms have many of their own."""
-        unknown = [title for c, title in enumerate(self.titles) if c not in self.columns and title != assignment]
-        if self.platform or not any(unknown):
+        unknown = [repr(self.titles[c]) for c in self.unknown if self.titles[c] != assignment]
+        if self.platform or not unknown:
             return []
-        names = listed([repr(title) for title in unknown if title])
-        return [f"{self.file}: ignored the unknown columns {names}. The grader understands {UNDERSTOOD}"]
+        advice = f"The grader understands {UNDERSTOOD}; --column 'TITLE=MEANING' explains another title"
+        return [f"{self.file}: ignored the unknown columns {listed(unknown)}. {advice}"]
 
     def _notes_on_groups(self) -> list[str]:
         """Name the words that several students have in the column Group, and that make no group."""
@@ -192,7 +203,7 @@ class Roster:
         group = self._group_cell(row)
         return Student(
             row=row,
-            name=" ".join(reversed(name.split(", ", 1))),  # "Bos, Ada"
+            name=name,
             ids=tuple(ids),
             email=next(iter([*emails, *filter(EMAIL.fullmatch, ids)]), ""),
             group="" if means_no_group(group) else group,
@@ -201,8 +212,11 @@ class Roster:
             participant="".join(self.cells(row, "participant")[:1]),
             canvas_id=_without_decimals("".join(canvas_ids[:1])),
             has_due_date=bool(self._date_cells(row, "due", "extension")),
-            has_extension=bool(self._date_cells(row, "extension")),
+            has_extension=bool(self._date_cells(row, "extension")) or self.platform.has_extension(self, row),
             status=self.platform.status(self, row),
+            time=self.platform.time_of_attempt(self, row),
+            submission=_without_decimals("".join(self.cells(row, "submission")[:1])),
+            deadlines=self._deadlines(row),
         )
 
     def _group_cell(self, row: int) -> str:
@@ -214,13 +228,22 @@ class Roster:
         """A cell without a digit, such as "-" or "none", contains no date."""
         return [cell for cell in self.cells(row, *kinds) if re.search(r"\d", cell)]
 
+    def _deadlines(self, row: int) -> tuple[datetime, ...]:
+        with contextlib.suppress(ValueError):
+            return tuple(self._dates.read(cell, END_OF_DAY) for cell in self._date_cells(row, "due", "extension"))
+        return ()
+
     def _is_late(self, row: int) -> bool | None:
         submitted, due = self._date_cells(row, "submitted"), self._date_cells(row, "due", "extension")
         if submitted and due:
             try:
-                return self._dates.read(submitted[0]) > max(self._dates.read(cell, END_OF_DAY) for cell in due)
+                time = self._dates.read(submitted[0])
+                deadlines = [self._dates.read(cell, END_OF_DAY) for cell in due]
             except ValueError as e:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
+            return all(is_after(time, deadline) for deadline in deadlines)
+        if delay := self._date_cells(row, "lateness"):
+            return bool(re.search("[1-9]", delay[0]))  # "00:00:00" is in time
         return self.platform.is_late(self, row)
 
 
@@ -236,7 +259,7 @@ def _parse(text: str, separator: str) -> list[list[str]]:
     return [row[: MAX_COLUMNS + 1] for row in itertools.islice(rows, MAX_ROWS + 1)]
 
 
-def _plausibility(table: list[list[str]]) -> tuple[int, int, bool]:
+def _plausibility(table: list[list[str]], meanings: Meanings) -> tuple[int, int, bool]:
     """Rank the tables that different separators give: by their known columns, then by whether all rows fit them."""
-    header = find_header(table)
+    header = find_header(table, meanings.columns)
     return header.named, len(header.kinds), all(len(row) <= len(table[header.row]) for row in table)

@@ -7,30 +7,34 @@ content.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from labgrade.base.spelling import letters
 
 MAX_TITLE_ROWS = 20  # above the header
+IGNORE = "ignore"  # the kind of a column that is understood, and not needed
 COLUMNS = {
     "name": "name fullname student studentname vollstandigername nomcomplet nombrecompleto nomecompleto volledigenaam "
-    "namn pełnanazwa",
+    "namn fullständigtnamn pełnanazwa フルネーム",
     "first": "firstname givenname forename vorname prenom nombre nome voornaam",
     "last": "lastname surname familyname nachname familienname nom apellidos apellido cognome sobrenome achternaam",
     "email": "email emailaddress mail emailadresse courriel adressedecourriel correo correoelectronico indirizzoemail",
     "id": "id identifier idnumber studentid studentnumber studentno matriculationnumber matrikel matrikelnummer "
     "matrikelnr idnummer sid userid username login loginid sisuserid sisloginid integrationid canvasuserid "
     "orgdefinedid netid github githubusername benutzername identifiant numeroetudiant identificador matricula "
-    "identificativo identificatie",
-    "group": "group groupname team gruppe groupe grupo gruppo groep equipe",
-    "status": "status statut estado estatus stato",
+    "identificativo identificatie idナンバ idナンバー",
+    "group": "group groupname team gruppe groupe grupo gruppo groep equipe grupp グループ",
+    "status": "status statut estado estatus stato ステータス",
     "grade": "grade score points mark result bewertung note punkte nota calificacion avaliacao valutazione cijfer "
-    "betyg arvosana ocena ocjena karakter hodnoceni оценка",
-    "max": "maximumgrade maxgrade maximumpoints maxpoints maximumscore maxscore bestwertung",
+    "betyg arvosana ocena ocjena karakter hodnoceni оценка 評点",
+    "max": "maximumgrade maxgrade maximumpoints maxpoints maximumscore maxscore bestwertung 最大評点",
     "due": "due duedate deadline abgabetermin frist",
     "extension": "extension extendeduntil extensionduedate verlangerung",
     "submitted": "submitted submittedat submissiontime timestamp abgegeben zeitstempel",
+    "submission": "submissionid",  # this and the next one are in Gradescope's table of grades
+    "lateness": "latenesshms",
+    IGNORE: "gradecanbechanged onlinetext feedbackcomments",  # Moodle's
     "required": "section sections rootaccount endoflineindicator",  # by the import of a platform
 }
 """The names of each kind of column, without accents, spaces and punctuation."""
@@ -39,7 +43,8 @@ UNDERSTOOD = "Name, First name, Last name, ID, Email, Group, Due, Extension, Sub
 IDENTIFYING = frozenset({"name", "first", "last", "email", "id", "participant"})
 
 EMAIL = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
-PARTICIPANT = re.compile(r"[^\W\da-z][^\d,;|\t]{2,}\d+")  # "Participant 1234", in the language of the Moodle course
+# "Participant 1234", in the language of the Moodle course. A Chinese word may have only two characters
+PARTICIPANT = re.compile(r"([^\W\da-z][^\d,;|\t]{2,}|[\u4e00-\u9fff]{2})\d+")
 
 Table = Sequence[Sequence[str]]
 
@@ -53,15 +58,24 @@ class Header(NamedTuple):
     named: int  # columns that are understood by their names
 
 
-def find_header(table: Table) -> Header:
-    """The first of the rows with the most known names of columns. Columns known by their content break a tie."""
-    headers = [_as_header(table, row) for row in range(min(len(table), MAX_TITLE_ROWS))]
+def title_key(title: str) -> str:
+    """The form in which titles are compared. A title such as "#" has no letters."""
+    return letters(title) or title.strip()
+
+
+def find_header(table: Table, explained: Mapping[str, str]) -> Header:
+    """The first of the rows with the most known names of columns. Columns known by their content break a tie.
+
+    `explained` has the kinds that the staff has given to titles.
+    """
+    known = {**KINDS, **explained}
+    headers = [_as_header(table, row, known) for row in range(min(len(table), MAX_TITLE_ROWS))]
     return max(headers, key=lambda header: (header.named, len(header.kinds)), default=Header(0, {}, 0))
 
 
-def _as_header(table: Table, row: int) -> Header:
+def _as_header(table: Table, row: int, known: Mapping[str, str]) -> Header:
     cells = table[row]
-    kinds = {c: kind for c, cell in enumerate(cells) if (kind := KINDS.get(letters(cell)))}
+    kinds = {c: kind for c, cell in enumerate(cells) if (kind := known.get(title_key(cell)))}
     named = len(kinds)
     if not any("@" in cell for cell in cells):
         for c, (title, below) in enumerate(zip(cells, _filled_cells(table[row + 1 :], len(cells)), strict=True)):

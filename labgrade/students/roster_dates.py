@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterable
-from datetime import datetime
+from collections.abc import Iterable, Sequence
+from datetime import datetime, timedelta, timezone
 
-DATE = re.compile(r"(\d+)([-./])(\d+)\2(\d+)(?:[ T,]+(\d+):(\d\d)(?::\d\d)?(?: ?([AP])M)?(?: GMT[-+:\d]*)?)?", re.I)
+DATE = re.compile(
+    r"(\d+)([-./])(\d+)\2(\d+)(?:[ T,]+(\d+):(\d\d)(?::\d\d(?:\.\d+)?)?(?: ?([AP])M)?"
+    r"(?P<zone> ?(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?)?",
+    re.IGNORECASE,
+)
+FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=-12))  # in which a day begins
 END_OF_DAY = (23, 59)
 
 
@@ -20,7 +25,10 @@ class Dates:
         self._month_first = orders.pop() if len(orders) == 1 else None
 
     def read(self, text: str, default: tuple[int, int] = (0, 0)) -> datetime:
-        """The time in a cell. `default` is the time of day for a date alone. Raises ValueError, also if in doubt."""
+        """The time in a cell, without its seconds, and with its zone if it has one.
+
+        `default` is the time of day for a date alone. Raises ValueError, also if in doubt.
+        """
         if found := DATE.fullmatch(text):
             first, second, third = (int(found[number]) for number in (1, 3, 4))
             hour, minute = (int(found[5]), int(found[6])) if found[5] else default
@@ -28,8 +36,32 @@ class Dates:
             month_first = self._month_first if found[2] == "/" else False
             with contextlib.suppress(ValueError, OverflowError):
                 if first > 31:
-                    return datetime(first, second, third, hour, minute)
+                    return datetime(first, second, third, hour, minute, tzinfo=_zone(found))
                 if month_first is not None and third > 99:
                     day, month = (second, first) if month_first else (first, second)
-                    return datetime(third, month, day, hour, minute)
+                    return datetime(third, month, day, hour, minute, tzinfo=_zone(found))
         raise ValueError(f"write the date {text!r} like 2026-12-31 23:59")
+
+
+def _zone(date: re.Match[str]) -> timezone | None:
+    if not date["zone"]:
+        return None
+    offset = timedelta(hours=int(date["hours"] or 0), minutes=int(date["minutes"] or 0))
+    return timezone(-offset if date["sign"] == "-" else offset)
+
+
+def is_after(time: datetime, deadline: datetime) -> bool:
+    """Compare two times of one table. If only one of them has a zone, it applies to both."""
+    if not (time.tzinfo and deadline.tzinfo):
+        return time.replace(tzinfo=None) > deadline.replace(tzinfo=None)
+    return time > deadline
+
+
+def misses(moment: datetime, deadlines: Sequence[datetime]) -> bool | None:
+    """Whether a time with a zone is after all deadlines; None if that depends on a zone that a deadline lacks."""
+    minute = moment.replace(second=0, microsecond=0)
+    answers = {
+        all(minute > deadline.replace(tzinfo=deadline.tzinfo or zone) for deadline in deadlines)
+        for zone in (FIRST_ZONE, LAST_ZONE)
+    }
+    return answers.pop() if len(answers) == 1 else None

@@ -11,8 +11,9 @@ import msgspec
 
 from labgrade.platforms import platform_called
 from labgrade.platforms.common import Platform
+from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
-from labgrade.submissions.submission import DEFAULT_PIECE, Submission
+from labgrade.submissions.submission import DEFAULT_PIECE, Submission, Timing
 from labrun.labs.own import own_piece
 
 DECISIONS = [field.name for field in dataclasses.fields(Decisions) if field.name != "late"]
@@ -37,6 +38,8 @@ def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> 
     decisions = {name: facts.pop(name) for name in DECISIONS if name in facts}
     platform, decided = platform_called(facts.pop("platform", "")), facts.pop("decided", None)
     facts["has_punctual_solution"] = facts.pop(PUNCTUAL, False)
+    facts["receipt"] = msgspec.convert(facts.get("receipt"), Receipt | None)
+    facts["known_timing"] = msgspec.convert(facts.get("known_timing"), Timing | None)
     if "own_piece" in facts:
         facts["piece"] = own_piece(*facts.pop("own_piece"))
     s = Submission(path, files=files, platform=platform, **facts)

@@ -13,13 +13,14 @@ from __future__ import annotations
 
 import os
 import traceback
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Platform
+from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
 from labgrade.submissions.export_names import ReadName, group_files, parse_name, plain_name, readings, result_names
 from labgrade.submissions.installed_packages import packages_of
@@ -34,6 +35,16 @@ DEFAULT_PIECE = DEFAULT_LAB.subject
 
 
 @dataclass(frozen=True, slots=True)
+class Timing:
+    """The lateness of a submission's files, usually according to a class list."""
+
+    late: bool
+    time: str  # of the attempt, as the list writes it; "" if the list lacks it
+    students: tuple[str, ...]  # whose rows have told it: their names in a form that ignores the order of the words
+    is_decided: bool = False  # whether the staff has told it, because the attempt was reopened
+
+
+@dataclass(frozen=True, slots=True)
 class Submission:
     """A submission, as it was handed in."""
 
@@ -45,6 +56,7 @@ class Submission:
     platform: Platform = NO_PLATFORM  # from which the file was exported
     files: tuple[Path, ...] = ()  # all files, the newest last, if there are several; otherwise empty
     piece: Piece = field(default=DEFAULT_PIECE, repr=False)  # that the grader looks for in it
+    receipt: Receipt | None = None  # its students and its time, if it comes from Gradescope's export
 
     # Found in the copy
     solution: str = ""  # the value of the piece's option in the copy's folder: a path such as "random.py", or a module
@@ -63,6 +75,7 @@ class Submission:
 
     # Kept by the grades folder
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
+    known_timing: Timing | None = None  # of these files, whatever later class lists say about later attempts
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
     replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone
     decisions: Decisions = field(default_factory=Decisions)
@@ -131,11 +144,21 @@ def look(
     reserved: Iterable[str] = (),
     read: ReadName = parse_name,
     piece: Piece = DEFAULT_PIECE,
+    receipts: Mapping[Path, Receipt] | None = None,
 ) -> list[Submission]:
     """Examine each submission and name it. `reserved` are names that no submission may get, such as "index.html"."""
     grouped = group_files([Path(os.path.abspath(path)) for path in paths], read)
-    names = result_names([files[-1] for files in grouped], reserved)
-    return [examine(name, files, Decisions(), piece) for name, files in zip(names, grouped, strict=True)]
+    receipts = receipts or {}
+    names = result_names([_named_by_receipt(files[-1], receipts) for files in grouped], reserved)
+    found = [examine(name, files, Decisions(), piece) for name, files in zip(names, grouped, strict=True)]
+    return [replace(s, receipt=receipts.get(s.path)) for s in found]
+
+
+def _named_by_receipt(file: HandedInFile, receipts: Mapping[Path, Receipt]) -> HandedInFile:
+    if file.path not in receipts:
+        return file
+    students = "_".join(submitter.label for submitter in receipts[file.path].submitters)
+    return HandedInFile(file.path, file.name._replace(student=students))
 
 
 def unexamined(name: str, files: Sequence[HandedInFile]) -> Submission:

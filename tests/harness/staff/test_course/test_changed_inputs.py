@@ -102,7 +102,7 @@ def test_score_waits_for_a_hunt_that_may_cost_points(graded: SmallCourse) -> Non
     settings = json.loads(Path("out/grading.json").read_text())
     settings["policy"] |= {"hunt": 5, "hunt_cost": 0.5}
     Path("out/grading.json").write_text(json.dumps(settings))
-    assert "ada_bos has no score yet: its hunt has not run" in graded.run("return", "out")
+    assert "ada_bos, ben_eng have no score yet: the hunt has not run" in graded.run("return", "out")
     assert graded.upload() == {}
 
 

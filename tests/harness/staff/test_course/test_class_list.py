@@ -14,7 +14,7 @@ from labgrade.base.errors import GradingError
 from labgrade.platforms import platform_called
 from labgrade.results.gradebooks import scores_of_students, write_scores
 from labgrade.results.grades import Grade
-from labgrade.students.lateness import is_late
+from labgrade.students.lateness import with_lateness
 from labgrade.students.matching import Matches, add_groups, find, match
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
@@ -402,7 +402,7 @@ def test_student_in_two_rows_is_late_if_one_of_them_is(other: str) -> None:
     groups = "".join(f"Student {k},{'AB'[k % 2]},,\n" for k in range(20))  # too many for a team
     roster = Roster(f"Name,Group,Due,Submitted\n{rows}{groups}".encode(), "class.csv")
     submission = Submission(Path("ada_bos.py"), "ada_bos")
-    assert is_late(submission, match([submission], roster).students["ada_bos"])
+    assert with_lateness(submission, match([submission], roster).students["ada_bos"]).late
 
 
 def test_student_in_two_rows_may_have_an_email_address_in_one_of_them() -> None:
@@ -540,7 +540,10 @@ def test_late_flag_is_read_from_moodle_status() -> None:
     ("data", "complaint"),
     [
         (b"PK\x03\x04", "class.csv is a workbook: save it as CSV (UTF-8)"),
-        (b"a,b\n1,2\n", "class.csv has no column that is called Name, ID or Email: add a header"),
+        (
+            b"a,b\n1,2\n",
+            "class.csv has no column that is called Name, ID or Email: add a header, or explain a title with --column 'TITLE=Name'",
+        ),
         (b'Name,ID\nAda,1\n"Ben,2\nEva,3\n', 'class.csv, row 3: a " is never closed: remove it'),
         (b"Name,ID\n", "class.csv has a header and no students"),
         (

@@ -201,7 +201,7 @@ def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
     assert project["version"] == RELEASE
     for key in ("name", "requires-python", "entry-points"):
         assert project[key] == ours[key]
-    assert [name.partition(">")[0] for name in [*project["dependencies"], "jinja2"]] == [
+    assert [name.partition(">")[0] for name in [*project["dependencies"], "jinja2", "pyyaml"]] == [
         name.partition(">")[0] for name in ours["dependencies"]
     ]
 

@@ -50,7 +50,7 @@ def test_group_gets_its_score_and_one_page(course: SmallCourse, group: str, star
     printed = course.grade(*LISTS)
     assert course.upload(key=1) == {"20101": score, "20102": score}
     assert "questions" not in printed
-    assert f"\n  Ben Eng: from Ada Bos of the group {group!r} (" in printed
+    assert f"\n  Eng, Ben: from Bos, Ada of the group {group!r} (" in printed
     (page,) = course.feedback_zip()
     assert [part for part in page.split("_") if part.isdigit()] == ["20101", "880002"]
 
@@ -242,10 +242,17 @@ def test_submission_that_is_not_handed_in_has_no_score_until_it_is_accepted(
     assert "changed scores:\n  Ada Bos: 100 before, no score now\n  an upload clears no score" in printed
     assert (len(moodle.feedback_zip()), list(moodle.upload(key=1))) == (1, ["Ben Eng"])
     assert "nothing to accept" in moodle.run("accept", "out", "ben", status=2)
-    printed = moodle.run("accept", "out", "ada")
-    assert ("no time of submission for Ada_Bos_70" in printed) == (called == "no submission")
-    assert "questions" not in moodle.grade("--on-time", "ada")
+    assert "questions" not in moodle.run("accept", "out", "ada")
+    assert "questions" not in moodle.grade()
     assert moodle.upload(key=1, score=2) == {"Ada Bos": "100", "Ben Eng": "100"}
+
+
+def test_accepted_file_that_was_never_listed_has_no_time(course: SmallCourse) -> None:
+    write_worksheet(course, NOTHING, time="-")
+    course.write(ADAS_FILE, PASSES)
+    course.grade("--roster", "class.csv")
+    assert "no time of submission for Ada_Bos_70" in course.run("accept", "out", "ada")
+    assert "questions" not in course.grade("--on-time", "ada")
 
 
 def test_acceptance_ends_with_another_file_or_status(moodle: SmallCourse) -> None:
@@ -297,8 +304,8 @@ def test_excused_students_are_named_and_not_reminded(course: SmallCourse) -> Non
     course.write("class.csv", GRADEBOOK.replace("abos,A,", "abos,A,EX").replace("cfox,A,", "cfox,A,EX"))
     course.write("in/bosada_20101_880001_raft.py", PASSES)
     printed = course.grade("--roster", "class.csv")
-    assert "no row for Ada Bos (EX), Cy Fox (EX): class.csv excuses them" in printed
-    assert "1 student without a submission:\n  Ben Eng\n" in printed
+    assert "no row for Bos, Ada (EX), Fox, Cy (EX): class.csv excuses them" in printed
+    assert "1 student without a submission:\n  Eng, Ben\n" in printed
 
 
 def test_unknown_maximum_is_said_before_the_upload(course: SmallCourse) -> None:
@@ -311,7 +318,7 @@ def test_unknown_maximum_is_said_before_the_upload(course: SmallCourse) -> None:
     assert re.findall(r"^upload (\S+):", printed, re.MULTILINE) == ["out/scores.csv"]
     course.write("class.csv", GRADEBOOK)
     printed = course.run("return", "out", "--roster", "class.csv")
-    assert "changed scores:\n  Ada Bos: 10 before, 100 now\n" in printed
+    assert "changed scores:\n  Bos, Ada: 10 before, 100 now\n" in printed
     assert "questions" not in printed
 
 

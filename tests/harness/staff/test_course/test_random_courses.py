@@ -1,4 +1,4 @@
-"""In random courses with odd names, each student gets the right score or a question, and never another score."""
+"""In random courses with odd names, statuses and titles, each student gets the right score or a question, and never another score."""
 
 from __future__ import annotations
 
@@ -31,6 +31,8 @@ def test_each_student_gets_the_right_score_or_a_question(
     course.write("teams.csv", truth.groups_file())
     for work in truth.works:
         course.write(f"in/{work.file}", work.code)
+    if truth.platform == "gradescope":
+        course.write("in/submission_metadata.yml", truth.gradescopes_metadata())
     files = "in/*" if truth.platform else "in/*/*"
     needs_groups = truth.platform == "canvas" and truth.has_own_list and truth.has_groups
     forgets_groups = needs_groups and rng.random() < 0.4 and not any(map(is_named_like_its_sender, truth.works))
@@ -40,22 +42,36 @@ def test_each_student_gets_the_right_score_or_a_question(
         "--roster", "class.csv", *(groups if needs_groups and not forgets_groups else ()), files=files
     )
     assert_right_or_asked(truth, printed, course)
-    if truth.platform == "moodle" and truth.has_own_list:
-        not_handed_in = [x.id for work in truth.works if "Submitted" not in work.status for x in work.people]
-        assert not uploaded().keys() & not_handed_in
+    if truth.has_worksheet:
+        not_handed_in = [x.id for work in truth.works if work.status != "submitted" for x in work.people]
+        assert not uploaded(truth).keys() & not_handed_in
     if forgets_groups:
         printed = course.run("return", "out", *groups)
         assert_right_or_asked(truth, printed, course)
 
-    for _ in range(2 * len(truth.works)):
+    answer_all(truth, printed, course, files)
+    if truth.has_worksheet:
+        before = [work.points for work in truth.works]
+        truth.let_a_week_pass(rng)
+        course.write("class.csv", truth.class_list(rng))
+        for work in (work for work, points in zip(truth.works, before, strict=True) if work.points != points):
+            course.write(f"in/{work.file}", work.code)
+        printed = course.grade("--roster", "class.csv")
+        assert_right_or_asked(truth, printed, course)
+        answer_all(truth, printed, course, files)
+    if truth.platform == "canvas":  # Canvas reads the first two numbers, and gives the page to the user's group
+        pages = [tuple(map(int, filter(str.isdigit, name.split("_"))))[:2] for name in course.feedback_zip()]
+        assert sorted(pages) == sorted((work.sender.number, work.upload) for work in truth.works)
+
+
+def answer_all(truth: RandomCourse, printed: str, course: SmallCourse, files: str) -> None:
+    """Answer the questions one by one. After the last one, each student has the right score."""
+    for _ in range(3 + 2 * len(truth.works)):
         if not (command := answer(truth, printed, course)):
             break
         printed = course.grade(files=files) if command == ["grade"] else course.run(*command)
         assert_right_or_asked(truth, printed, course)
-    assert uploaded() == truth.scores(), printed
-    if truth.platform == "canvas":  # Canvas reads the first two numbers, and gives the page to the user's group
-        pages = [tuple(map(int, filter(str.isdigit, name.split("_"))))[:2] for name in course.feedback_zip()]
-        assert sorted(pages) == sorted((work.sender.number, work.upload) for work in truth.works)
+    assert uploaded(truth) == truth.scores(), printed
 
 
 def is_named_like_its_sender(work: Work) -> bool:
@@ -63,8 +79,12 @@ def is_named_like_its_sender(work: Work) -> bool:
     return work.sender.name == "Ada Bos" and "Bos" in work.sender.group
 
 
-def uploaded() -> dict[str, float]:
+def uploaded(truth: RandomCourse) -> dict[str, float]:
+    """The scores by the students' IDs. An upload to Moodle has the identifiers, and perhaps no IDs."""
     rows = list(csv.reader(Path("out/scores.csv").read_text().splitlines()))[1:]
+    if truth.has_worksheet:
+        ids = {f"{truth.language.participant}{x.number}": x.id for x in truth.people}
+        return {ids[row[0]]: float(row[-1]) for row in rows}
     return {row[1]: float(row[-1]) for row in rows if row[1]}
 
 
@@ -82,14 +102,16 @@ def work_of(truth: RandomCourse, course: SmallCourse) -> dict[str, Work]:
 
 
 def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse) -> None:
-    right, scores = truth.scores(), uploaded()
+    right, scores = truth.scores(), uploaded(truth)
     assert scores.items() <= right.items(), printed
     asked, shared = section(printed, "questions"), section(printed, "scores from a partner or a group")
     for name, work in work_of(truth, course).items():
         for person in (x for x in work.people if x.id not in scores):
-            assert name in asked or person.name in asked, printed
+            assert name in asked or truth.listed_name(person) in asked or "have no score yet: class.csv" in asked, (
+                printed
+            )
         for partner in (x for x in work.people if x.name != work.sender.name and x.id in scores):
-            assert partner.name in shared, printed
+            assert truth.listed_name(partner) in shared or truth.platform == "gradescope", printed  # it names all
 
 
 def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
@@ -98,6 +120,13 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
     for question in section(printed, "questions").splitlines():
         if "Run `grade` again" in question:
             return ["grade"]
+        if found := re.search(r"known as '(\w+)'", question):
+            meanings = [found[1], "ID", "Score", "Group"] if found[1] == "Status" else [found[1]]
+            return ["return", "out", *(f"--column={truth.language.titles[x]}={x}" for x in meanings)]
+        if "has unknown statuses" in question:
+            return ["return", "out", *(f"--status={text}={x}" for x, text in truth.language.statuses.items())]
+        if found := re.search(r"([^\s,]+).* no score yet: the attempt was reopened", question):
+            return ["return", "out", "--late" if works[found[1]].late else "--on-time", found[1]]
         if found := re.search(r"`(accept out \S+)`", question):
             return found[1].split()
         if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) USER` with ([^,]*)", question):

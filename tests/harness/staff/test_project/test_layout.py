@@ -224,6 +224,10 @@ def test_only_the_pages_of_the_grader_need_jinja2() -> None:
     assert users == ["labgrade.results.pages.rendering"]
 
 
+def test_only_the_reader_of_gradescopes_export_needs_pyyaml() -> None:
+    assert [module for module, imports in IMPORTS.items() if "yaml" in imports] == ["labgrade.platforms.gradescope"]
+
+
 def test_wheel_gets_all_files_of_every_package() -> None:
     settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]
     for package in LAYERS:

@@ -200,10 +200,10 @@ def odd_course(
 @pytest.mark.parametrize(
     ("odd_course", "change"),
     [
-        ("97a521f/canvas", "Ada Bos: 100 before, 80 now"),  # when it is graded again: this release had no penalty
+        ("97a521f/canvas", "Bos, Ada: 100 before, 80 now"),  # when it is graded again: this release had no penalty
         ("79d03a1/canvas", "7_LATE_20101_880001_raft: 30 before, 24 now"),
-        ("b7ef8d7/canvas", "Ada Bos: 100 before, 80 now"),
-        ("e33de1a/canvas", "Ben Eng: 100 before, 80 now"),
+        ("b7ef8d7/canvas", "Bos, Ada: 100 before, 80 now"),
+        ("e33de1a/canvas", "Eng, Ben: 100 before, 80 now"),
     ],
     indirect=["odd_course"],
 )

@@ -1,0 +1,59 @@
+"""Notice a class list that was only half read. No score is uploaded until the staff has explained the rest."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from labgrade.base.policy import Grading
+from labgrade.platforms import PLATFORMS
+from labgrade.students.meanings import STATUSES
+from labgrade.students.roster import Roster
+from labgrade.students.roster_dates import DATE
+from labrpc.harness.wording import listed, one_line, shown_path
+
+MAX_TITLES = 12  # in a question
+
+
+def question_about_list(roster: Roster | None, out: Path, grading: Grading) -> str:
+    """Ask for the meaning of a title or a status on which the scores may depend; "" if all these are understood."""
+    if not roster:
+        return ""
+    command = f"return {shlex.quote(shown_path(out))}"
+    for platform in PLATFORMS:
+        if missing := platform.unread_columns(roster):
+            title, columns = missing
+            return (
+                f"{roster.file} looks like {platform.title}'s {platform.list_name}, but has no column that is known as "
+                f"{title!r}. Say which of {_titles(roster, columns)} it is with `{command} --column 'TITLE={title}'`, "
+                "or pass `--column 'TITLE=ignore'` for each"
+            )
+    if unknown := [x for x in roster.students if x.status == "unknown"]:
+        texts = list(dict.fromkeys(roster.platform.status_text(roster, x.row) for x in unknown))
+        return (
+            f"{roster.file} has unknown statuses: {_quoted(texts)}. Say what each one means, as in "
+            f"`{command} --status {shlex.quote(one_line(texts[0]) + '=MEANING')}`, with one of: {', '.join(STATUSES)}"
+        )
+    if grading.late_penalty and not roster.platform and (columns := _unread_dates(roster)):
+        return (
+            f"{roster.file} has dates in {_titles(roster, columns)}, which may tell who was late. Say what each column "
+            f"means with `{command} --column 'TITLE=MEANING'`, with one of: Due, Extension, Submitted, ignore"
+        )
+    return ""
+
+
+def _unread_dates(roster: Roster) -> list[int]:
+    """The unknown columns with dates. Lateness takes two dates, so a list's only column with dates does not count."""
+    rows = [student.row for student in roster.students]
+    dated = [c for c in roster.unknown if any(DATE.fullmatch(roster.cell(row, c)) for row in rows)]
+    has_known_dates = bool({"due", "extension", "submitted"} & set(roster.columns.values()))
+    return dated if has_known_dates or len(dated) > 1 else []
+
+
+def _titles(roster: Roster, columns: Iterable[int]) -> str:
+    return _quoted([roster.titles[c] for c in columns])
+
+
+def _quoted(texts: Sequence[str]) -> str:
+    return listed([repr(text) for text in texts], MAX_TITLES)
