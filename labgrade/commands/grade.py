@@ -66,7 +66,10 @@ def grade_class(
         elif roster and before:
             _mark_newer_than_list(batch, before, roster)
         counts = batch.counts()
-        early = graded_class.matches.questions if counts.done < counts.total else ()
+        questions = (
+            [graded_class.question_about_list] if graded_class.question_about_list else graded_class.matches.questions
+        )
+        early = questions if counts.done < counts.total else ()
         print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early, sep="\n", flush=True)
         try:
             run(batch)

@@ -20,6 +20,7 @@ FILE_NAME = re.compile(
 TIME = re.compile(r"-|.{0,40}\d{4}.{0,30}\d[:.]\d\d.{0,10}")  # "Friday, 18 December 2026, 9:15 PM", or none
 PARENTHESES = re.compile(r"[(\uff08].+[)\uff09]$")  # at the end of a text; Chinese has wide ones
 
+LETTER = re.compile(r"[^\W\d_]")
 DATE = re.compile(r"\d{4}|\d[-:./]\d")  # a part of a date or of a time of day, which no duration has
 
 # "No" in several languages, in the form of `letters`
@@ -52,16 +53,19 @@ class Moodle(Platform):
         return {"participant", "status"} <= set(table.columns.values())
 
     def unread_columns(self, table: ClassList) -> tuple[str, list[int]] | None:
-        """A worksheet begins with the identifiers. The names follow them, unless the assignment is anonymous."""
-        kinds = set(table.columns.values())
-        if table.columns.get(0) != "participant":
+        """A worksheet has identifiers: in its first column, or else beside its two columns with times.
+
+        Its names stand before the status, unless the assignment is anonymous.
+        """
+        column_of, times = {kind: c for c, kind in table.columns.items()}, _columns_with_times(table)
+        if table.columns.get(0) != "participant" and not ("participant" in column_of and len(times) == 2):
             return None
         rows = range(table.header + 1, len(table.rows))
-        texts = [c for c in table.unknown if any(re.search(r"[^\W\d]", table.cell(row, c)) for row in rows)]
-        texts = [c for c in texts if c not in _columns_with_times(table)]
-        if texts and "status" not in kinds:
-            return "Status", texts
-        return ("Name", [1]) if 1 in texts and not {"name", "last"} & kinds else None
+        texts = [c for c in table.unknown if c not in times and any(LETTER.search(table.cell(r, c)) for r in rows)]
+        if "status" not in column_of:
+            return ("Status", texts) if texts else None
+        names = [c for c in texts if c < column_of["status"]]
+        return ("Name", names) if names and not {"name", "last"} & column_of.keys() else None
 
     def status(self, table: ClassList, row: int) -> Status:
         """Read the status in the language of the course (gradingtable.php).

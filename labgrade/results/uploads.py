@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labgrade.base.policy import Grading
@@ -22,6 +22,7 @@ from labgrade.students.matching import Matches
 from labgrade.students.open_questions import questions_about_groups
 from labgrade.students.roster import Roster, Student
 from labgrade.students.score_column import ScoreColumn
+from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import counted, listed, shown_path
@@ -73,6 +74,8 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
         )
+        if question := question_about_list(results.roster, out, results.grading):
+            agenda = replace(agenda, questions=[f"no submission has a score yet: {question}"], missing=[])
         write_pages(out, grades, results.grading, agenda)
         uploads += _write_feedback(out, results)
         uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]

@@ -86,6 +86,8 @@ def match(submissions: Collection[Submission], roster: Roster | None) -> Matches
             _decide(matches, s, clues[s.name], teams)
     if unknown := [name for name, found in clues.items() if not found]:
         answer = "pass a newer class list to `return`, or `assign` or `remove` each"
+        if roster.platform.lists_groups and roster.unknown and "group" not in roster.columns.values():
+            answer += ". If these are groups, name the column that has them with --column 'TITLE=Group'"
         matches.questions.append(f"{roster.file} has no student for {listed(unknown)}: {answer}")
     if guessed := [name for name in matches.students if any(clue.is_guess for clue in clues.get(name, ()))]:
         whose = listed([f"{name} ({matches.students[name][0].label})" for name in guessed])

@@ -23,7 +23,7 @@ COLUMNS = {
     "id": "id identifier idnumber studentid studentnumber studentno matriculationnumber matrikel matrikelnummer "
     "matrikelnr idnummer sid userid username login loginid sisuserid sisloginid integrationid canvasuserid "
     "orgdefinedid netid github githubusername benutzername identifiant numeroetudiant identificador matricula "
-    "identificativo identificatie idナンバ idナンバー",
+    "identificativo identificatie idナンバー",
     "group": "group groupname team gruppe groupe grupo gruppo groep equipe grupp グループ",
     "status": "status statut estado estatus stato ステータス",
     "grade": "grade score points mark result bewertung note punkte nota calificacion avaliacao valutazione cijfer "

@@ -83,5 +83,6 @@ def _find_column(roster: Roster, assignment: str) -> int:
     columns, choices = roster.platform.score_columns(roster, assignment)
     if len(columns) > 1 or (not columns and roster.platform.needs_score_column(roster)):
         names = ", ".join(repr(titles[c]) for c in choices or range(len(titles)))
-        raise GradingError(f"{roster.file}: set `assignment` in the policy to the column for the scores: {names}")
+        also = "" if choices else "add --column 'TITLE=Score', or "
+        raise GradingError(f"{roster.file}: {also}set `assignment` in the policy to the column for the scores: {names}")
     return columns[0] if columns else max(map(len, roster.rows))

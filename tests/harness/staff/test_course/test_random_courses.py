@@ -107,7 +107,7 @@ def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse
     asked, shared = section(printed, "questions"), section(printed, "scores from a partner or a group")
     for name, work in work_of(truth, course).items():
         for person in (x for x in work.people if x.id not in scores):
-            assert name in asked or truth.listed_name(person) in asked or "have no score yet: class.csv" in asked, (
+            assert name in asked or truth.listed_name(person) in asked or "no submission has a score yet" in asked, (
                 printed
             )
         for partner in (x for x in work.people if x.name != work.sender.name and x.id in scores):

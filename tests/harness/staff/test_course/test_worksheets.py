@@ -201,6 +201,18 @@ def test_unknown_column_with_dates_holds_back_the_scores(course: SmallCourse, me
     assert course.upload() == {"Ada Bos": points}
 
 
+def test_unknown_titles_of_the_scores_and_the_groups_can_be_explained(course: SmallCourse) -> None:
+    rows = "Zorb 70,Ada Bos,Submitted,Red,,10\nZorb 71,Ben Eng,Submitted,Red,,10\n"
+    course.write("class.csv", f"Ux,Name,Vosk,Grel,Tarn,Tarn mo\n{rows}")
+    course.write("in/Red_70_assignsubmission_file/raft.py", PASSES)
+    printed = course.grade("--roster", "class.csv")
+    assert ("has no student for" in printed, "without a submission" in printed) == (False, False)
+    assert "add --column 'TITLE=Score'" in course.run("return", "out", "--column=Vosk=Status", status=2)
+    assert "--column 'TITLE=Group'" in course.run("return", "out", "--column=Vosk=Status", "--column=Tarn=Score")
+    assert "questions" not in course.run("return", "out", "--column=Grel=Group")
+    assert course.upload() == {"Zorb 70": "10", "Zorb 71": "10"}
+
+
 def test_list_without_a_known_title_can_be_explained(course: SmallCourse) -> None:
     grade(course, "姓名,得分\nAda Bos,\n", "--column", "姓名=Name", "--column", "得分=Score")
     assert "Ada Bos: 10 before, 5 now" in course.run("return", "out", "--late", "ada")
