@@ -93,6 +93,7 @@ def _evidence(
             for thread, lock, at, held in run.findings.self_deadlocks
         ],
         complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
+        durable=run.is_durable,
         holds_messages=run.trial is not None and any(step.kind == "hold" for step in run.trial.events),
         has_busy_loop=run.findings.busy_loop is not None,
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],

@@ -11,8 +11,11 @@ from typing import Any, cast
 from labrun.labs.record import EntryPoint
 from labsim import World
 from labsim.race.added_names import add_builtins
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.simulated_thread import SimThread
 from labwatch import Journal
 from labwatch.source import Source
+from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
 from labwatch.state.recording import Part
@@ -29,6 +32,7 @@ class TrialRecorder(Recorder):
         """Return the journal that must observe the trial in this world."""
         scheduler = world.scheduler
         scheduler.on_start = self.note_start
+        scheduler.observer = _LockObserver(scheduler, CriticalSections(self.recording))
         return self.start(world.now, lambda: (scheduler.current.name, scheduler.current.number))
 
     def follow(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
@@ -47,3 +51,38 @@ class TrialRecorder(Recorder):
         add_hooks(tree)
         add_builtins(module, self.prepare(module, path))
         return compile(tree, path, "exec", dont_inherit=True)
+
+
+class _LockObserver:
+    """Reports a world's locks to `sections`, and passes all events on to the race detector, if there is one."""
+
+    def __init__(self, scheduler: Scheduler, sections: CriticalSections) -> None:
+        self._scheduler = scheduler
+        self._sections = sections
+        self._next = scheduler.observer
+
+    def acquired(self, lock: object) -> None:
+        self._sections.acquired(lock, self._scheduler.current.number)
+        if self._next:
+            self._next.acquired(lock)
+
+    def released(self, lock: object) -> None:
+        self._sections.released(lock, self._scheduler.current.number)
+        if self._next:
+            self._next.released(lock)
+
+    def started(self, thread: SimThread) -> None:
+        if self._next:
+            self._next.started(thread)
+
+    def ended(self, thread: SimThread) -> None:
+        if self._next:
+            self._next.ended(thread)
+
+    def made(self, lock: object) -> None:
+        if self._next:
+            self._next.made(lock)
+
+    def follows(self, lock: object) -> None:
+        if self._next:
+            self._next.follows(lock)

@@ -147,10 +147,16 @@ class TrialRun(ABC):
             self.rules = self._new_rule_check(self.journal).read()
         return self.rules
 
-    def _new_rule_check(self, journal: Journal) -> RuleCheck:
+    @property
+    def is_durable(self) -> bool:
+        """Whether the servers must save their state in this trial's part."""
         part = self.lab.part(self.part) or PARTS.get(self.part)  # a course may use the name of another lab's part
-        durable = part is not None and part.saves_state
-        return RuleCheck(journal, self.lab, durable=durable, virtual=self.virtual, extended_rules=self.extended_rules)
+        return part is not None and part.saves_state
+
+    def _new_rule_check(self, journal: Journal) -> RuleCheck:
+        return RuleCheck(
+            journal, self.lab, durable=self.is_durable, virtual=self.virtual, extended_rules=self.extended_rules
+        )
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
         """Create servers for a fixture. Fixtures run before the test, and a simulated world only during it."""

@@ -29,6 +29,7 @@ class Evidence:
     locked_call: CallSite | None = None
     self_deadlocks: Sequence[SelfDeadlock] = ()
     complaints: Sequence[Complaint] = ()  # of labgob
+    durable: bool = False  # whether servers must save their state before they answer
     holds_messages: bool = False  # whether the test has held messages, as a hunt does
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run

@@ -22,15 +22,16 @@ class Fact:
     text: str
     stack: Sequence[Line] = ()
     position: float = math.inf  # among the recorded changes, which orders facts of the same time
+    heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
 
     @classmethod
     def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
         return cls(origin.time, owner, text, origin.stack)
 
     def __str__(self) -> str:
-        return "  ".join(
-            filter(None, (f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack)))
-        )
+        parts = f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack)
+        line = "  ".join(filter(None, parts))
+        return f"{self.heading}: {line}" if self.heading else line
 
 
 def describe_change(change: Change) -> str:
@@ -60,7 +61,7 @@ def as_lines(facts: Iterable[Fact]) -> list[str]:
 
 
 def in_order_of_time(facts: Iterable[Fact]) -> list[Fact]:
-    return sorted(facts, key=lambda fact: (fact.time, fact.position))
+    return sorted(facts, key=lambda fact: (not fact.heading, fact.time, fact.position))
 
 
 def first_facts(facts: Iterable[Fact]) -> list[Fact]:
@@ -74,7 +75,7 @@ def first_facts(facts: Iterable[Fact]) -> list[Fact]:
         seen.append((fact.position, fact.stack))
         if key in chosen:
             first, second = sorted((chosen[key], fact), key=lambda each: each.position)
-            chosen[key] = replace(first, text=f"{first.text}; {second.text}")
+            chosen[key] = replace(first, text=f"{first.text}; {second.text}", heading=chosen[key].heading)
         elif len(chosen) == MAX_FACTS:
             break
         else:

@@ -24,7 +24,8 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     findings = list(without_consequences(trial, detectors))
     shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
     try:
-        ranked = first_facts(fact for finding in findings for fact in locate(finding, trial))
+        headed = [fact for finding in findings for fact in finding.facts if fact.heading]
+        ranked = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
         in_order = in_order_of_time(ranked)
         facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
         mistake = _name_mistake(findings, trial)

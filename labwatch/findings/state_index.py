@@ -23,7 +23,7 @@ from labwatch.state.recording import Change, Decision, Origin, Owner, Recording,
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
 from labwatch.trial_model import Call, CallType, TrialModel
 
-MAX_STEP = 0.005  # s between two changes of a Step
+MAX_STEP = 0.005  # s between two changes of a Step without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
@@ -33,7 +33,7 @@ Decisions = Mapping[tuple[str, int], list[Decision]]  # by file and line
 
 @dataclass(eq=False)
 class Step(Generic[CallType]):
-    """Changes that one thread has made in one owner at once, usually while it held the lock."""
+    """The changes that one thread has made in one owner in a critical section, or without a lock and a pause."""
 
     owner: Owner
     handling: CallType | None  # the request, if the thread is in its handler
@@ -93,16 +93,26 @@ class StateIndex(Generic[CallType]):
     def steps(self) -> list[Step[CallType]]:
         """The steps of all servers, in order, without those that make a server."""
         steps: list[Step[CallType]] = []
-        last: dict[Owner, Step[CallType]] = {}
+        last: dict[tuple[Owner, int], Step[CallType]] = {}  # by thread
         for change in self.recording.changes:
             if change.owner.part != "server" or change.is_initial:
                 continue
-            step, calls = last.get(change.owner), self.calls_at(change.origin)
-            if step is None or (step.handling, step.answered) != calls or not _is_right_after(step.changes[-1], change):
+            step, calls = last.get(key := (change.owner, change.origin.ident)), self.calls_at(change.origin)
+            if step is None or (step.handling, step.answered) != calls or not self._continues(step, change):
                 steps.append(step := Step(change.owner, *calls))
-                last[change.owner] = step
+                last[key] = step
             step.changes.append(change)
         return steps
+
+    @functools.cached_property
+    def step_of(self) -> dict[Change, Step[CallType]]:
+        return {change: step for step in self.steps for change in step.changes}
+
+    def _continues(self, step: Step[CallType], change: Change) -> bool:
+        before, section = step.changes[-1], self.recording.sections.get(change)
+        if section != self.recording.sections.get(before):
+            return False
+        return section is not None or change.time - before.time < MAX_STEP
 
     def calls_at(self, origin: Origin) -> tuple[CallType | None, CallType | None]:
         """Return a Step's `handling` and `answered`."""
@@ -279,7 +289,7 @@ class StateIndex(Generic[CallType]):
         """A field's last change up to a time, the decision behind it, and the newest change that went into that."""
         yield self.last_fact(change, until)
         if decision := self.decision_behind(change):
-            handled = next((step.handling for step in self.steps if change in step.changes), None)
+            handled = self.step_of[change].handling if change in self.step_of else None
             yield from islice(self.with_inputs(decision, f"got {quote_request(handled)}; " if handled else ""), 2)
 
     def changes_in_handler(self, call: Call) -> list[Change]:
@@ -377,7 +387,3 @@ def _attributes_in_a_row(value: Value, variable: Variable) -> int:
     if not variable or not isinstance(value, Object):
         return 0
     return 1 + _attributes_in_a_row(value.fields.get(variable[0], ABSENT), variable[1:])
-
-
-def _is_right_after(before: Change, change: Change) -> bool:
-    return before.origin.ident == change.origin.ident and change.time - before.time < MAX_STEP

@@ -154,6 +154,7 @@ class Recording:
     since: float = 0.0  # s. The first changes have the values of this moment
     until: float | None = None  # s; None for the end of the test
     changes: list[Change] = field(default_factory=list)
+    sections: dict[Change, int] = field(default_factory=dict)  # the number of its critical section, if it had one
     messages: list[Message] = field(default_factory=list)
     built: list[Message] = field(default_factory=list)  # among them the requests
     decisions: deque[Decision] = field(default_factory=lambda: deque(maxlen=MAX_DECISIONS))  # the last ones
@@ -178,9 +179,9 @@ def by_owner(changes: Iterable[Change]) -> dict[Owner, list[Change]]:
     return found
 
 
-def fields_after(changes: Iterable[Change]) -> dict[str, Value]:
-    """Return an owner's fields after its first changes."""
-    state: Any = Object("", {})
+def fields_after(changes: Iterable[Change], before: dict[str, Value] | None = None) -> dict[str, Value]:
+    """Return an owner's fields after its first changes, or after later ones if its fields `before` them are given."""
+    state: Any = Object("", before or {})
     for change in changes:
         state = _changed(state, change.path, change)
     return dict(state.fields)

@@ -17,11 +17,12 @@ from labrun.labs.lab2.diagnoses import (
     rules,
     threads,
     traffic,
+    wrong_steps,
 )
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
-from labwatch.findings.finding import Detector, earliest, only_if
+from labwatch.findings.finding import Detector, only_if
 
 MISTAKES: list[Detector[TrialIndex]] = [
     elections.milliseconds_for_seconds,
@@ -32,15 +33,11 @@ MISTAKES: list[Detector[TrialIndex]] = [
     interface.ignored_message,
     replication.next_index_below_1,
     persistence.nothing_saved,
-    persistence.lost_in_restart,
-    earliest(
+    wrong_steps.first_wrong_step(
         interface.start_on_a_follower,
         elections.claims_to_lead,
-        leaders.kept_leading,
-        leaders.obeyed_older_leader,
         persistence.forgot_in_a_crash,
         replication.accepted_beyond_its_log,
-        replication.entry_added_twice,
         applying.applied_too_early,
         applying.snapshot_not_saved,
         rules.broken_rule,
@@ -63,14 +60,12 @@ SYMPTOMS: list[Detector[TrialIndex]] = [
     leaders.no_heartbeats,
     leaders.rare_heartbeats,
     replication.no_entries_sent,
-    elections.term_of_candidate_ignored,
     elections.newer_log_refused,
     elections.no_votes_granted,
     elections.voters_never_stand,
     elections.split_votes,
     leaders.heartbeats_to_itself,
     elections.no_election_without_a_leader,
-    leaders.newer_term_ignored,
     applying.nothing_applied,
     replication.everything_refused,
     replication.no_op_sent,
@@ -102,5 +97,5 @@ DETECTORS: list[Detector[TrialIndex]] = [
     interface.unknown_names,
 ]
 
-INSPECTIONS: list[Detector[TrialIndex]] = [*general.INSPECTIONS]
+INSPECTIONS: list[Detector[TrialIndex]] = [wrong_steps.every_wrong_step, *general.INSPECTIONS]
 """The detectors of --inspect, which also get trials that have passed."""

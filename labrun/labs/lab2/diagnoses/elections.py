@@ -18,7 +18,6 @@ from labwatch.source import code_patterns
 from labwatch.source.lines import describe
 
 SIMULTANEOUS = 0.003  # s between the first and the last of several candidates
-SLOW_START = 0.1  # s from the start of an election to its first request
 MIN_LONG_WAIT = 5.0  # s
 STORM, STORM_TIME = 6, 0.5  # so many elections of one server within so many seconds are a storm
 
@@ -78,25 +77,6 @@ def _had_voted_before(trial: TrialIndex, refused: Sequence[RaftCall], newest: di
             first[voter] = min(call.term, first.get(voter, call.term))
     had_voted = all(call.sent.to in first and first[call.sent.to] < call.term for call in refused)
     return had_voted and all((c.args.lastlogindex or 0) >= newest.get(c.sent.to, (0, 0))[1] for c in refused)
-
-
-@detects("ignores a candidate's term", SYMPTOM)
-def term_of_candidate_ignored(trial: TrialIndex) -> Iterator[Finding]:
-    """Without any leader, a server refused a RequestVote, and later asked for votes in that term or an older one."""
-    if trial.leaders or trial.has_other_methods or "vote" in trial.own_fields:
-        return  # a server that has a leader may ignore candidates (section 6), and a PreVote changes no term
-    for call, began in trial.received("vote"):
-        if call.yes is not False or not call.term:
-            continue
-        for (server, incarnation, term), (request, *_) in trial.elections.items():
-            is_later = request.sent.time > answered_at(call) + SLOW_START
-            if (server, incarnation) == (began.server, began.incarnation) and is_later and term <= call.term:
-                yield Finding(
-                    f"server {server} refused a RequestVote of term {call.term} at {time_of(began)}, and asked for "
-                    f"votes in term {term} at {time_of(request.sent)}",
-                    "does the handler first adopt a newer term?",
-                    places=[trial.places.handler("vote"), *trial.places.term_adopters()],
-                )
 
 
 @detects("newer log refused", SYMPTOM)

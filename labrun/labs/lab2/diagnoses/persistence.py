@@ -4,23 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import islice
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
-from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, DEFECT, STALL, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
-from labwatch.findings.state_index import StateIndex, concerns
+from labwatch.findings.finding import DEFECT, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
 from labwatch.source import Line
-from labwatch.source.code import Variable
-from labwatch.state.recording import Change
-from labwatch.state.values import ABSENT
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
-MAKING_TIME = 0.002  # s from the last change in Make to its return
-SAVING_TIME = 0.05  # s after a change in which a crash may rightly lose it, because nothing depends on it yet
 
 
 @detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM, TIMING))
@@ -102,44 +93,3 @@ def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, 
     if any(c.entries and (c.previous or 0) < last for c in received):
         return None  # a leader has replaced that entry, or earlier ones
     return f"had applied index {last}", f"asked for votes with LastLogIndex {end}"
-
-
-@detects("field lost in a restart", CONTEXT, explains=(STALL,))
-def lost_in_restart(trial: TrialIndex) -> Iterator[Finding]:
-    """The recording shows that a persistent variable had another value after a restart than long before the crash."""
-    state = trial.state
-    if state is None:
-        return
-    for owner, changes in list(state.changes.items()):
-        old = owner._replace(incarnation=owner.incarnation - 1)
-        crash = trial.servers[owner.server].crashes.get(old.incarnation) if owner.part == "server" else None
-        if crash is None or not state.changes.get(old) or changes[0].time > state.end:
-            continue
-        for field in map(trial.field, ("term", "log", "vote", "base")):
-            first = next((c for c in reversed(changes) if c.is_initial and concerns(c, field)), None)
-            last = next(iter(state.last_changes(old, [field], crash)), None)
-            if first is None or last is None or last.time > crash - SAVING_TIME:
-                continue
-            before, after = (state.value(c.owner, field, state.position[c] + 1) for c in (last, first))
-            if before != after:
-                yield Finding(facts=list(_across_restart(trial, state, field, last, first, crash)))
-
-
-def _across_restart(
-    trial: TrialIndex, state: StateIndex[RaftCall], field: Variable, last: Change, first: Change, crash: float
-) -> Iterator[Fact]:
-    """A field's last change before a crash, the last save, and how the field got its first value afterwards."""
-    yield from state.facts([last, first])
-    if saved := state.last_save(last.owner, crash):
-        yield from state.save(saved, f"saved for the last time before {crash:.3f} s")
-        origin = state.recording.origins.get(saved.number)
-        if origin and origin.line and origin.time >= last.time:
-            # The saving function may read a copy, such as the encoded log: a field that only changes with this one.
-            steps = [step for step in state.steps if step.owner == last.owner]
-            read = [f for f in state.code.variables_in_function(origin.line) if f not in trial.variables.values()]
-            copies = [other for other in read if all(step.of(field) for step in steps if step.of(other))]
-            changes = (c for c in state.last_changes(last.owner, copies, crash) if not c.is_initial)
-            yield from state.facts(islice(changes, 1))
-    if first.old is ABSENT:  # nothing has replaced the constructor's value
-        made = max(change.time for change in state.changes[first.owner] if change.is_initial) + MAKING_TIME
-        yield from islice(state.unchanged(first.owner, field, first.time, made), 1)

@@ -8,12 +8,11 @@ import statistics
 from collections import Counter
 from collections.abc import Iterator
 
-from labrpc.harness.wording import named_servers, short_repr, time_of
+from labrpc.harness.wording import named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import (
     MANY_REFUSALS,
     REACTION_TIME,
     answered_at,
-    are_equal,
     by_link,
     hidden_errors,
 )
@@ -140,38 +139,6 @@ def entry_of_older_term_waits(trial: TrialIndex) -> Iterator[Finding]:
         f"changed: server {leader.server} asked for votes at {start:.3f} s, {start - heard[-1]:.2f} s after the last "
         "AppendEntries that it received"
     )
-
-
-@detects("entry added twice", WRONG_STEP)
-def entry_added_twice(trial: TrialIndex) -> Iterator[Finding]:
-    """A follower accepted an entry in two messages, and applied it again at an index where no leader had it."""
-    sent = {(index, repr(command)) for call in trial.calls_of("append") for index, _, command in trial.entries(call)}
-    first: dict[tuple[int, str], int] = {}  # by server and command: the index
-    if not sent or not trial.counts_from_one():
-        return
-    for index, by_server in sorted(trial.put.items()):
-        for server, put in by_server.items():
-            command = repr(put.command)
-            earlier = first.setdefault((server, command), index)
-            if earlier == index or (index, command) in sent or (earlier, command) not in sent:
-                continue
-            if any(took.index == index and are_equal(took.command, put.command) for took in trial.accepted):
-                continue
-            came = [
-                began
-                for call, began in trial.received("append")
-                if call.sent.to == server and call.reply.success and (call.previous or 0) < earlier <= call.last
-            ]
-            if len(came) > 1 and came[1].number < put.number:
-                yield Finding(
-                    f"entry {earlier} came twice to server {server}, at {time_of(came[0])} and {time_of(came[1])}, "
-                    f"and was added twice: the server applied {short_repr(put.command)} at indices {earlier} and "
-                    f"{index}",
-                    "does AppendEntries skip the entries that its log already has?",
-                    events=[came[0], came[1]],
-                    variables=("log",),
-                    places=[trial.places.handler("append")],
-                )
 
 
 @detects("accepts beyond its log", WRONG_STEP)

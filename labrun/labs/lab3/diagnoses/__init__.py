@@ -70,5 +70,5 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     progress.stalled_stage,
 ]
 
-INSPECTIONS: list[Detector[ServiceTrial]] = [*general.INSPECTIONS]
+INSPECTIONS: list[Detector[ServiceTrial]] = [*of_raft(raft.wrong_steps.every_wrong_step), *general.INSPECTIONS]
 """The detectors of --inspect, which also get trials that have passed."""

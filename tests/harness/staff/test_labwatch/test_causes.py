@@ -15,7 +15,6 @@ from labrpc.harness.failures import FailureKind
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
 from labrun.labs.lab2.diagnoses.elections import no_votes_granted, voters_never_stand
-from labrun.labs.lab2.diagnoses.leaders import obeyed_older_leader
 from labrun.labs.lab2.diagnoses.replication import (
     backs_up_in_small_steps,
     everything_refused,
@@ -146,14 +145,14 @@ VARIANTS = {
         "    def persist(self, *rest):\n        if (self.currentTerm, self.votedFor) != getattr(self, 'kept', None):\n"
         "            self.kept = self.currentTerm, self.votedFor\n            super().persist(*rest)\n",
         "TestPersist12C",
-        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
+        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, and its crash",
     ),
     "saves the entries before the last change": (
         "    def persist(self, *rest):\n        now = list(self.log), self.encodedLog[:]\n"
         "        self.log, self.encodedLog = getattr(self, 'older', now)\n        super().persist(*rest)\n"
         "        self.log, self.encodedLog = self.older = now\n        self.older = list(now[0]), now[1][:]\n",
         "TestPersist12C",
-        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
+        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, .* see persist \(myraft.py:13\)",
     ),
     "votes for newer logs only": (
         "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
@@ -178,7 +177,7 @@ VARIANTS = {
         "    def Start(self, command):\n        answer = super().Start(command)\n        with self.mu:\n"
         "            answer[2] and self.broadcast()\n        return answer\n",
         "TestRPCBytes2B",
-        r"^entry \d+ came twice to server \d, .{0,150}: does AppendEntries skip the entries that its log already has\? See AppendEntries \(myraft.py:9\)$",
+        r"got entries up to index \d+, and its log grew .*: does AppendEntries skip the entries that the log already has\? See setFrom .* and AppendEntries \(myraft.py:13\)$",
     ),
     "Start on a follower": (
         "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
@@ -327,16 +326,6 @@ def test_different_messages_to_one_peer_are_no_late_binding(tmp_path: Path) -> N
     for entries in ("", "1a"):
         trial.send(0, 1, appending(0, 1, entries=entries), PlainReply)
     assert not list(late_binding(TrialIndex(Evidence(trial.journal, Source([harmless])))))
-
-
-@pytest.mark.parametrize("saves", [False, True])
-def test_reply_with_a_newer_term_is_a_refusal(saves: bool) -> None:
-    """Some handlers fill in both fields before they look at the term of the request, and some always save."""
-    trial = FakeTrial()
-    trial.save(1)
-    trial.state(1, 3, False)
-    trial.call(0, 1, appending(0, 2), PlainReply(3, True), saves=saves)
-    assert not list(obeyed_older_leader(TrialIndex(Evidence(trial.journal, Source([])))))
 
 
 @pytest.mark.filterwarnings("ignore")

@@ -118,7 +118,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "self.currentTerm = d.Decode(int)",
         f"self.currentTerm = d.Decode(int) - 1{MARK}",
         "TestPersist12C",
-        r"saved for the last time .*\n.*epoch = 0 at the restart .*\n.*kept epoch = 0 as it was  in readPersist \(@\)",
+        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved for the last time .*epoch = 0 at the restart .*kept epoch = 0 as",
     ),
     "a snapshot without its data": (
         "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",

@@ -10,7 +10,6 @@ import pytest
 from conftest import REPOSITORY
 from labrun.labs import LABS
 from labrun.labs.lab2.diagnoses import DETECTORS
-from labrun.labs.lab2.diagnoses.leaders import kept_leading
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
@@ -170,18 +169,6 @@ def test_follower_whose_start_returns_a_wrong_term_is_not_said_to_lead():
     trial.offer(1, "x", 1, 0)
     (cause,) = explain_raft(trial).causes
     assert cause.endswith("but the server was in term 1")
-
-
-@pytest.mark.parametrize(("has_led", "said"), [(True, "led term 1"), (False, "was a candidate in term 1")])
-def test_server_that_leads_on_in_a_newer_term_has_led_only_if_it_has_acted_so(has_led, said):
-    trial = FakeTrial()
-    trial.vote(0, 1, 1)
-    if has_led:
-        trial.append(0, 1, 1)
-    trial.call(0, 2, RequestVoteArgs(1, 0), RequestVoteReply(2, False))
-    trial.append(0, 1, 2)
-    (found,) = kept_leading(TrialIndex(Evidence(trial.journal, Source([]))))
-    assert found.observation.startswith(f"server 0 {said}, and")
 
 
 @pytest.mark.parametrize("virtual", [True, False])

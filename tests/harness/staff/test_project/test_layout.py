@@ -41,7 +41,14 @@ FOLDERS = {
         "plugin",
     ],
     "labrun.isolated": ["protocol", "server judge"],
-    "labrun.labs.lab2": ["apply_messages", "model", "variables", "places narrator", "rules diagnoses hunt isolated"],
+    "labrun.labs.lab2": [
+        "apply_messages",
+        "model",
+        "variables",
+        "places narrator",
+        "steps",
+        "rules diagnoses hunt isolated",
+    ],
     "labgrade": [
         "worker",
         "base",

@@ -8,6 +8,7 @@ Part: 2C
 Caught by: TestPersist12C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist12C: one(N) failed to reach agreement
 Rate: 90%
+Cause: term not saved
 Cause: vote not saved
 Cause: entry not saved
 Cause: forgets in a crash

@@ -6,6 +6,7 @@ has voted, and follows leaders that are long deposed (Figure 2: persistent state
 Part: 2C
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
+Cause: term not restored
 Cause: two votes
 Cause: forgets in a crash
 """

@@ -7,6 +7,7 @@ Part: 2C
 Caught by: TestUnreliableAgree2C: one(N) failed to reach agreement
 Caught by: TestFigure8Unreliable2C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
+Cause: matchIndex too high
 Cause: commits too early
 Cause: applies too early
 """

@@ -7,6 +7,7 @@ Caught by: TestPersist12C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
+Cause: nothing restored
 Cause: forgets in a crash
 Cause: two votes
 Cause: leader lacks a committed entry

@@ -7,7 +7,9 @@ Part: 2B
 Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
-Cause: accepts an older term
+Cause: obeys an older term
+Cause: different commands
+Cause: vote for an older log
 Cause: leader lacks a committed entry
 """
 

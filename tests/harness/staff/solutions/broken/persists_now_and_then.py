@@ -7,6 +7,7 @@ Part: 2C
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Caught by: TestFigure82C: apply error: commit index=N server=N N != server=N N
 Rate: 30%
+Cause: term not saved
 Cause: vote not saved
 Cause: entry not saved
 Cause: forgets in a crash

@@ -6,6 +6,7 @@ server comes back in a term of long ago, and votes again in those between.
 Part: 2C
 Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
+Cause: term not restored
 Cause: forgets in a crash
 Cause: election in term 0
 Cause: two votes

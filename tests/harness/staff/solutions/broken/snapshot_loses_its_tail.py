@@ -5,6 +5,7 @@ Snapshot is called with an index, and the log goes on behind it: those entries a
 Part: 2D
 Caught by: TestSnapshotBasic2D: thread 'server N leader to N' died: IndexError: list index out of range
 Rate: 90%
+Cause: removes an entry
 """
 
 import raft.raft as base

@@ -6,6 +6,7 @@ commits an entry, crashes, and comes back without it.
 Part: 2C
 Caught by: TestPersist32C: apply error: commit index=N server=N N != server=N N
 Rate: 90%
+Cause: entry not saved
 Cause: forgets in a crash
 Cause: leader lacks a committed entry
 """

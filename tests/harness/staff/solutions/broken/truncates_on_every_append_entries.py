@@ -9,6 +9,7 @@ Caught by: TestCount2B: too many RPCs
 Caught by: TestCount2B: only N decided for index N
 Caught by: TestCount2B: thread 'server N applier' died: IndexError: list index out of range
 Rate: 75%
+Cause: removes an entry
 Cause: flood
 Cause: loses acknowledged entries
 """

@@ -7,6 +7,7 @@ goes back so far; both try again without end, which takes this test some seconds
 Part: 2C
 Caught by: TestUnreliableAgree2C: one(N) failed to reach agreement
 Rate: 70%
+Cause: removes an entry
 Cause: loses acknowledged entries
 """
 

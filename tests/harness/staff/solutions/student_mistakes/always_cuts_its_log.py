@@ -2,6 +2,7 @@
 
 Test: TestUnreliableAgree2C
 Test: TestCount2B
+Cause: removes an entry
 Cause: loses acknowledged entries
 """
 

@@ -3,6 +3,7 @@
 The reply's request is not compared with the current term.
 
 Test: TestFigure8Unreliable2C
+Cause: counts an older vote
 Cause: leader without a majority
 Cause: leader lacks a committed entry
 """

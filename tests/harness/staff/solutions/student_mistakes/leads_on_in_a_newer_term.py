@@ -4,6 +4,7 @@ It forgets that the term's number is not all that changes (Figure 2, All Servers
 
 Test: TestRejoin2B
 Cause: leads on in a newer term
+Cause: two leaders
 """
 
 import _plain as plain

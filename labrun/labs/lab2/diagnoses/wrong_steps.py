@@ -1,0 +1,80 @@
+"""The steps that break an invariant of Figure 2 (labrun.labs.lab2.steps), as findings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.steps import find_wrong_steps
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch import journal as j
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import WRONG_STEP, Detector, Finding, detects, earliest
+from labwatch.findings.locate import locate
+from labwatch.findings.state_index import MAX_STEP, StateIndex
+
+
+@detects("wrong step", WRONG_STEP)
+def every_wrong_step(trial: TrialIndex) -> Iterator[Finding]:
+    """The first wrong step of each kind and line, even if it has done no harm. A proved one displaces a warning."""
+    first: dict[object, WrongStep] = {}
+    for wrong in sorted(_wrong_steps(trial), key=lambda wrong: wrong.certainty != "proved"):
+        first.setdefault((wrong.kind, *wrong.stack[:1]), wrong)
+    if trial.state is not None:
+        yield from (_finding(wrong, trial.state) for wrong in first.values())
+
+
+def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
+    """Combine the invariants with detectors that find wrong steps in the messages. The earliest step comes first.
+
+    A broken invariant counts only if it can explain a failure. The facts about its first visible effect follow its own.
+    """
+
+    def find(trial: TrialIndex) -> Iterator[Finding]:
+        visible = list(earliest(*detectors)(trial))
+        wrong = next((wrong for wrong in _wrong_steps(trial) if wrong.has_effect), None)
+        if trial.state and wrong and (not visible or wrong.event.time <= visible[0].events[-1].time + MAX_STEP):
+            finding = _finding(wrong, trial.state)
+            facts = [*finding.facts, *(locate(visible[0], trial) if visible else ())]
+            yield replace(finding, facts=[replace(facts[0], heading="first wrong step"), *facts[1:]])
+        yield from visible
+
+    return Detector(find, "wrong step", WRONG_STEP)
+
+
+def _wrong_steps(trial: TrialIndex) -> list[WrongStep]:
+    if trial.state is None or trial.evidence.journal.dropped:
+        return []
+    return find_wrong_steps(trial.state, trial, trial.variables, durable=trial.evidence.durable)
+
+
+def _finding(wrong: WrongStep, state: StateIndex[RaftCall]) -> Finding:
+    stack = [line for line in wrong.stack if not line.function.startswith("<")] or wrong.stack
+    return Finding(
+        wrong.observation,
+        wrong.question,
+        kind=wrong.kind,
+        certainty=wrong.certainty,
+        blamed=stack[0] if stack else None,
+        places=[*stack[:2], *wrong.places],
+        facts=list(_facts(wrong, state)),
+    )
+
+
+def _facts(wrong: WrongStep, state: StateIndex[RaftCall]) -> Iterator[Fact]:
+    if wrong.change:
+        yield state.fact(wrong.change)
+    elif wrong.decision:
+        yield state.decided(wrong.decision)
+    else:
+        server = j.name_of(wrong.event.server) if isinstance(wrong.event, j.OfServer) else None
+        yield Fact(wrong.event.time, server, wrong.kind, wrong.stack)
+    for each in wrong.context:
+        if isinstance(each, j.Saved):
+            yield from state.save(each, "saved for the last time before that")
+        elif isinstance(each, Fact):
+            yield each
+        elif each and each is not wrong.change:
+            yield state.fact(each)

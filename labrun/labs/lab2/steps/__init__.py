@@ -1,0 +1,60 @@
+"""The invariants of Figure 2, checked on the recorded fields of the Rafts. A step is a critical section.
+
+    confirmation, log_indices    trust a field as one of the paper's variables only if the messages agree with it
+    instances                    each incarnation of a server, with its messages and the history of these fields
+    the other modules            an invariant is a function that yields the WrongSteps of one Instance
+
+An invariant is silent if it needs a field that is not confirmed. It must never accuse a correct Raft, so it judges
+the state that a step leaves behind or that a message relies on, and no state in between.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import History
+from labrun.labs.lab2.steps import entries, match_index, newer_terms, restarts, storage, terms
+from labrun.labs.lab2.steps.confirmation import confirmed_instances
+from labrun.labs.lab2.steps.instances import Instance
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.variables import Variables
+from labwatch.findings.state_index import StateIndex
+
+Invariant = Callable[[Instance], Iterable[WrongStep]]
+
+INVARIANTS: list[Invariant] = [
+    terms.older_request_changes_nothing,
+    terms.term_never_decreases,
+    terms.vote_is_constant,
+    terms.older_vote_does_not_count,
+    terms.candidate_yields,
+    newer_terms.leader_steps_down,
+    newer_terms.term_of_request_is_adopted,
+    newer_terms.term_of_reply_is_adopted,
+    match_index.match_is_acknowledged,
+    entries.index_keeps_its_entry,
+]
+"""If one step breaks several invariants, the first of them describes it."""
+
+OF_SAVED_STATE: list[Invariant] = [
+    storage.vote_is_saved,
+    storage.entries_are_saved,
+    storage.term_is_saved,
+    restarts.state_is_restored,
+    restarts.snapshot_is_restored,
+]
+
+
+def find_wrong_steps(
+    state: StateIndex[RaftCall], history: History, variables: Variables, *, durable: bool
+) -> list[WrongStep]:
+    """Return the wrong steps of a trial, in order. `durable` says whether the servers must save their state."""
+    saves = durable and any(server.saves for server in history.servers.values())
+    instances = confirmed_instances(state, history, variables)
+    found: dict[object, WrongStep] = {}
+    for invariant in INVARIANTS + OF_SAVED_STATE if saves else INVARIANTS:
+        for wrong in (wrong for instance in instances for wrong in invariant(instance)):
+            step = state.step_of.get(wrong.change) if wrong.change else None
+            found.setdefault(step or wrong, wrong)
+    return sorted(found.values(), key=lambda wrong: wrong.event.number)

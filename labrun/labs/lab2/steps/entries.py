@@ -1,0 +1,101 @@
+"""An index keeps its entry, unless a leader's entry conflicts with it or a snapshot replaces it (Figures 2 and 13)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labrpc.harness.wording import counted
+from labrun.labs.lab2.steps.instances import Instance, Log
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch.findings.track import Edit
+from labwatch.state.recording import Change
+
+
+def index_keeps_its_entry(server: Instance) -> Iterator[WrongStep]:
+    for edit in server.log.edits:
+        if edit.before is None or edit.after is None:
+            continue
+        if misplaced := _misplaced(server, edit, edit.before, edit.after):
+            yield misplaced
+            return  # the indices of this log are wrong from now on
+        if lost := _lost(server, edit, edit.before, edit.after):
+            yield lost
+
+
+def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+    """The log has become longer than any request or command explains."""
+    if new.last <= old.last or len(new.items) <= 1:  # a snapshot may end after the log
+        return None
+    requests = [call for call in server.requests_in(edit.step) if call.kind == "append"]
+    change, event = _removal(edit), server.event_before(edit.changes[0])
+    if edit.step.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
+        return WrongStep(
+            "entries at wrong indices",
+            f"at {change.time:.3f} s {server} got entries up to index {requests[0].last}, and its log grew from "
+            f"index {old.last} to {new.last}",
+            "does AppendEntries skip the entries that the log already has?",
+            event=event,
+            change=edit.change,
+        )
+    if new.first > old.first and not requests and new.items[-1] == old.items[-1] and not any(map(_adds, edit.changes)):
+        return WrongStep(
+            "snapshot moves entries",
+            f"at {change.time:.3f} s {server} removed {counted(len(old.items) - len(new.items), 'item')} from its log "
+            f"for a snapshot that replaces {new.first - old.first}, so entry {old.last} moved to index {new.last}",
+            event=event,
+            change=change,
+            context=edit.changes,
+        )
+    return None
+
+
+def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+    """The log has lost an entry that its leader has, so nothing conflicts with this entry."""
+    if new.has(old.last, old):
+        return None  # by Log Matching, the earlier entries are the same, too
+    index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has(i, old))
+    change = _removal(edit)
+    leader, of_leader = _leader(server, edit.changes[0])
+    if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
+        return None
+    whose = "as leader" if leader is server else f"which its leader, {leader}, has"
+    question = "does it remove entries only after a conflict, even if a request comes late?"
+    if new.first != old.first:
+        question = "does it keep all entries after the snapshot?"
+    return WrongStep(
+        "removes an entry",
+        f"at {change.time:.3f} s {server} removed entry {index} of term {old.term(index)!r}, {whose}",
+        question,
+        event=server.event_before(change),
+        change=change,
+        context=edit.changes,
+    )
+
+
+def _leader(server: Instance, change: Change) -> tuple[Instance | None, Log | None]:
+    """The only leader of the server's term or of the newest one before, and its last log in that term so far."""
+    own = server.term.before(change)
+    terms = [
+        (term, other)
+        for other in server.others
+        for term, sent in other.led.items()
+        if term <= own and sent.number <= change.origin.event
+    ]
+    newest = max((term for term, _ in terms), default=0)
+    leaders = [other for term, other in terms if term == newest]
+    if len(leaders) != 1:
+        return None, None
+    leader = leaders[0]
+    ends = (edit.step.changes[0] for edit in leader.term.edits if edit.after > newest)
+    return leader, leader.log.before(min(change, next(ends, change), key=server.state.position.__getitem__))
+
+
+def _removal(edit: Edit[Log | None]) -> Change:
+    """The change of a step that cuts the end of the list, or else takes items out of it, or else the first one."""
+    removals = [change for change in edit.changes if change.start is not None and change.old]
+    at_end = [change for change in removals if change.start == change.length - len(change.new)]
+    return (at_end or removals or edit.changes)[0]
+
+
+def _adds(change: Change) -> bool:
+    return change.start is not None and not change.old

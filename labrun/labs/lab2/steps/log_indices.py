@@ -1,0 +1,168 @@
+"""Learn the indices of the items in a Raft's log from the messages.
+
+After a follower has added the entries of a request, its log ends with the request's last index. A way to compute this
+index from the fields is confirmed if it gives the right result each time.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
+from labrun.labs.lab2.variables.log_layout import find_log
+from labwatch.findings.track import Track
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change
+from labwatch.state.values import Key, Value, parts_of
+
+
+class Numbering(NamedTuple):
+    """A way to compute a log's last index, up to a constant. By default, from the list's length or the dict's keys."""
+
+    offset: Variable = ()  # a field that is added to the length
+    index_part: str | Key | None = None  # the part of an entry that has its index
+
+    def last(self, log: Value, offset: Value) -> int | None:
+        items = _items(log)
+        if items is None:
+            return None
+        if isinstance(log, dict):
+            return max(log, default=None)
+        if self.index_part is not None:
+            index = parts_of(items[-1]).get(self.index_part) if items else None
+            return index if type(index) is int else None
+        if self.offset:
+            return len(items) + offset if type(offset) is int else None
+        return len(items)
+
+
+class Growth(NamedTuple):
+    """A request whose entries have made a follower's log longer."""
+
+    instance: Instance
+    call: RaftCall
+    change: Change  # the last one of the step
+    log: Value  # afterwards
+
+
+def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
+    """Return the track of each instance's log, or [] if the log is not confirmed.
+
+    If the messages confirm no numbering for a trimmed log, the tracks end before the trial's first snapshot.
+    """
+    state, history = instances[0].state, instances[0].history
+    layout = find_log(state.recording.changes, history.accepted, min(state.events, default=0))
+    if layout is None or not all(isinstance(step, str) for step in layout.path) or history.counts_from_snapshots:
+        return []
+    field, term_part = tuple(map(str, layout.path)), layout.term
+    lists = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
+    growths = [growth for instance in instances for growth in _growths(instance, lists[instance])]
+    if not growths or not all(track.is_exact for track in lists.values()):
+        return []
+
+    until = _first_snapshot(instances[0])
+    numbering = _numbering_of_trimmed_logs(lists, growths) if until != math.inf else None
+    if numbering:
+        until = math.inf
+    else:  # after a mistake, a log may be too long, so only the first request to each server counts
+        numbering = Numbering()
+        growths = list({g.instance.me: g for g in reversed(growths) if g.change.time < until}.values())
+    shifts = _shifts(numbering, growths)
+    shift = shifts.pop() if len(shifts) == 1 else None
+    if shift is None or not all(_has_term_in(growth, term_part) for growth in growths):
+        return []
+
+    def combine(log: Value, offset: Value) -> Log | None:
+        last = numbering.last(log, offset)
+        return None if last is None else Log(last + shift, _items(log) or (), term_part)
+
+    return [Track(state, instance.owner, [field, numbering.offset], combine, until) for instance in instances]
+
+
+def _items(log: Value) -> Sequence[Value] | None:
+    """The items of a list, or of a dict whose keys are consecutive numbers."""
+    if isinstance(log, dict) and all(type(key) is int for key in log):
+        indices = range(min(log, default=0), max(log, default=-1) + 1)
+        return tuple(log[index] for index in indices) if len(indices) == len(log) else None
+    return log if isinstance(log, tuple) else None
+
+
+def _growths(instance: Instance, log: Track[Any]) -> list[Growth]:
+    found = {}
+    for edit in log.edits:
+        calls = [call for call in instance.requests_in(edit.step) if call.entries]
+        grows = len(_items(edit.after) or ()) > len(_items(edit.before) or ())
+        if grows and len(calls) == 1 and calls[0].reply.success and calls[0].previous is not None:
+            found[calls[0]] = Growth(instance, calls[0], edit.step.changes[-1], edit.after)
+    return list(found.values())
+
+
+def _first_snapshot(instance: Instance) -> float:
+    """The time (s) before which no server has trimmed its log."""
+    servers = instance.history.servers.values()
+    made = [snapshot.time for server in servers for snapshot in server.snapshots]
+    saved = [saved.time - SETTLING_TIME for server in servers for saved in server.saves if saved.snapshot]
+    return min(made + saved, default=math.inf)
+
+
+def _numbering_of_trimmed_logs(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Numbering | None:
+    """Choose among the numberings that fit all requests.
+
+    If no trimmed log has grown, the trimming itself decides. If that fits none and the trial has failed, it is the
+    trimming that is wrong, and the offset is the field that follows the snapshots.
+    """
+    fitting = [each for each in _numberings(lists, growths) if len(s := _shifts(each, growths)) == 1 and None not in s]
+    if len({growth.call.last - len(_items(growth.log) or ()) for growth in growths}) > 1:
+        return next(iter(fitting), None)
+    first = growths[0].instance
+    by_base = Numbering(offset=first.variables["base"])
+    last_resort = by_base if by_base.offset and by_base in fitting and first.state.failure else None
+    return next((each for each in fitting if all(_keeps_end(each, *of) for of in lists.items())), last_resort)
+
+
+def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> bool:
+    """Whether the last index stays the same whenever a server trims its log for its own snapshot."""
+    offset = Track[Any](instance.state, instance.owner, [numbering.offset])
+    return all(
+        numbering.last(before, offset.before(step.changes[0])) == numbering.last(after, offset.after(step.changes[-1]))
+        for step, _, before, after in log.edits
+        if len(_items(after) or ()) < len(_items(before) or ()) and not instance.requests_in(step)
+    )
+
+
+def _numberings(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Iterator[Numbering]:
+    """The candidates. An offset is a number that changes only in steps that also change the log."""
+    yield Numbering()
+    with_log: Counter[Variable] = Counter()
+    alone: set[Variable] = set()
+    for instance, log in lists.items():
+        editing = {instance.state.step_of[change] for change in log.changes}
+        for step in instance.steps:
+            numbers = [c.variable for c in step.changes if type(c.new) is int and c.path == c.variable]
+            if step in editing:
+                with_log.update(numbers)
+            elif not any(call.kind == "install" for call in instance.requests_in(step)):  # the log may stay empty
+                alone.update(numbers)
+    yield from (Numbering(offset=field) for field in with_log if field not in alone)
+    last = (_items(growths[0].log) or [None])[-1]
+    yield from (Numbering(index_part=part) for part, value in parts_of(last).items() if type(value) is int)
+
+
+def _shifts(numbering: Numbering, growths: Sequence[Growth]) -> set[int | None]:
+    """The differences between the last indices in the requests and those of a numbering; None where it has none."""
+    instances = {growth.instance for growth in growths}
+    offsets = {each: Track[Any](each.state, each.owner, [numbering.offset]) for each in instances}
+    lasts = ((g.call.last, numbering.last(g.log, offsets[g.instance].after(g.change))) for g in growths)
+    return {None if own is None else sent - own for sent, own in lasts}
+
+
+def _has_term_in(growth: Growth, part: str | Key) -> bool:
+    """Whether the last item of the log has the term of the request's last entry in this part."""
+    call, term = growth.call, parts_of((_items(growth.log) or [None])[-1]).get(part)
+    names = call.method.args.entry
+    sent = names.decode(call.entries[-1]).term if names else None
+    return type(term) is int and (term <= call.term if sent is None else term == sent)

@@ -1,0 +1,114 @@
+"""Figure 2, State: matchIndex is "known to be replicated", and "reinitialized after election"."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.steps.instances import Instance
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch import journal as j
+from labwatch.findings.track import Edit, by_key
+from labwatch.state.values import Value
+
+
+def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
+    """A leader counts at most what a follower has acknowledged in this term.
+
+    A committed index is harmless, so a leader may begin with one. It may reset an item until it first calls that peer.
+    """
+    if server.history.calls_other_methods or server.state.recording.since:
+        return  # the server may know more than the recorded replies say
+    first_calls = {(call.term, call.sent.to): call.sent for call in reversed(server.sent) if not call.asks_for_vote}
+    for (term, peer), sent in first_calls.items():
+        if peer != server.me and server.term.at(sent) == term and term in server.candidacies:
+            yield from _check_start(server, peer, term, sent)
+    for edit in server.match.edits:
+        term, event = server.term.after(edit.change), server.event_before(edit.change)
+        if term not in server.candidacies or (server.roles and server.role.after(edit.change) != server.roles.leader):
+            continue
+        for peer, index in by_key(edit.after).items():
+            first = first_calls.get((term, peer))
+            if first and first.number <= event.number and peer != server.me and index != by_key(edit.before).get(peer):
+                yield from _check_edit(server, peer, term, edit)
+
+
+def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterator[WrongStep]:
+    index = by_key(server.match.at(sent)).get(peer)
+    if type(index) is not int or index <= _known(server, peer, term, sent):
+        return
+    earlier = (edit for edit in reversed(server.match.edits) if edit.change.origin.event < sent.number)
+    edit = next((edit for edit in earlier if by_key(edit.before).get(peer) != index), None)
+    set_in = server.term.after(edit.change) if edit else term
+    is_committed = index <= _committed(server, sent)
+    if edit is None or (is_committed and set_in == term):
+        return
+    won = server.role.last_change(sent) if set_in < term else edit.change
+    source = f", from term {set_in}" if set_in < term else ""
+    yield WrongStep(
+        "matchIndex not reset",
+        f"{server} began to lead term {term} at {time_of(sent)} with matchIndex {index} for server {peer}{source}",
+        "does a new leader set matchIndex to 0?",
+        event=sent,
+        change=won,
+        line=server.line_of(sent),
+        context=[edit.change],
+        certainty="warning" if is_committed else "proved",
+        has_effect=not is_committed,
+    )
+
+
+def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:
+    change = next(c for c in edit.changes if by_key(server.match.after(c)).get(peer) == by_key(edit.after)[peer])
+    index, event = by_key(edit.after)[peer], server.event_before(change)
+    known = _known(server, peer, term, event)
+    if type(index) is not int or index <= known:
+        return
+    call, is_committed = edit.step.answered, index <= _committed(server, event)
+    question = "is it computed from the request, after a success?"
+    if call and call.term < term:
+        question = f"the reply belongs to a request of term {call.term}; are such replies dropped?"
+    acknowledged = max(acknowledged_by(server, peer, term, event), default=0)
+    yield WrongStep(
+        "matchIndex too high",
+        f"{server} set matchIndex of server {peer} to {index} at {change.time:.3f} s, but had its acknowledgement "
+        f"only up to {acknowledged} in term {term}",
+        question,
+        event=event,
+        change=change,
+        certainty="warning" if is_committed else "proved",
+        has_effect=not is_committed,
+    )
+
+
+def acknowledged_by(server: Instance, peer: int, term: int, event: j.Event) -> Iterator[int]:
+    """The last indices of the requests that a peer has accepted in a term, as far as the leader knows at an event."""
+    for call in _replies(server, peer, term, event):
+        if call.kind == "install" and call.reply_term <= term:
+            yield call.args.lastincludedindex or 0
+        elif call.kind == "append" and call.yes:
+            yield call.last
+
+
+def _replies(server: Instance, peer: int, term: int, event: j.Event) -> Iterator[RaftCall]:
+    calls = server.sent_to.get((peer, term), ())
+    return (call for call in calls if call.delivered and call.delivered.number <= event.number)
+
+
+def _known(server: Instance, peer: int, term: int, event: j.Event) -> float:
+    """The highest index that a leader may know a peer to have. A field that the paper lacks may tell any index."""
+    indices: list[float] = [0, *acknowledged_by(server, peer, term, event)]
+    for call in _replies(server, peer, term, event):
+        if call.kind == "install" and call.args.lastincludedindex is None:
+            return math.inf
+        sent = call.reply.sent or {}
+        indices += [value for name, _ in call.method.reply.own if type(value := sent.get(name)) is int]
+    return max(indices)
+
+
+def _committed(server: Instance, event: j.Event) -> int:
+    """The highest index that this server knows to be committed at an event, or that any server has applied."""
+    applied = (i for i, puts in server.history.put.items() if any(put.number <= event.number for put in puts.values()))
+    return max(server.commit.at(event) or 0, max(applied, default=0))

@@ -1,0 +1,166 @@
+"""A restart restores what the server had saved and still needs (Figure 2, State; section 7)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TypeVar
+
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.places import Places
+from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.variables import Name
+from labwatch import journal as j
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import MAX_STEP
+from labwatch.findings.track import Track
+from labwatch.source import Line
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change
+from labwatch.state.values import ABSENT, value_text
+
+T = TypeVar("T")
+
+KINDS = {"term": "term not restored", "vote": "vote not restored", "log": "log not restored"}
+
+
+def state_is_restored(server: Instance) -> Iterator[WrongStep]:
+    """A server may restart in a later term, or with a vote for itself, which keeps it from voting again."""
+    old = server.predecessor
+    saved = _last_save(old) if old else None
+    if old is None or saved is None or _start(server).time + SETTLING_TIME > server.end:
+        return
+    term, restored = _saved(old, old.term, saved), max(_restored(server, server.term))
+    if restored < term:
+        yield _forgotten("term", server, old, saved, f"in term {restored}", f"in term {term}")
+        return  # a wrong order of the saved values is one mistake
+    if restored == term:
+        yield from _check_vote(server, old, saved, term)
+    yield from _check_log(server, old, saved)
+
+
+def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[WrongStep]:
+    log, at_save, at_crash = _saved(old, old.log, saved), old.log.at(saved), old.log.at_time(old.crash)
+    logs = [each for each in _restored(server, server.log) if each]
+    if not (log and at_save and at_crash and server.log.first):
+        return
+    is_short = at_crash.has(log.last, log) and not any(each.has(log.last, log) for each in logs)
+    longest = max(log.last, at_save.last, at_crash.last)
+    is_long = saved.time + MAX_STEP < old.crash and all(each.last > longest for each in logs)
+    if is_short or is_long:
+        after, before = f"with a log up to index {logs[0].last}", f"with one up to index {log.last}"
+        if logs[0].last == log.last:
+            after, before = f"with entry {log.last} of term {logs[0].term(log.last)!r}", "with another one"
+        yield _forgotten("log", server, old, saved, after, before)
+
+
+def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[WrongStep]:
+    vote, votes = _saved(old, old.vote, saved), _restored(server, server.vote)
+    has_voted = any(call.term == term for call, _, _ in old.grants) or term in old.led
+    no_vote = [other.vote.first for other in server.others if other.owner.incarnation == 1]
+    if has_voted and vote == old.vote.at(saved) and vote not in no_vote and all(each in no_vote for each in votes):
+        before = f"with its vote for server {value_text(vote)} in term {term}"
+        has_effect = any(call.term == term and call.sent.server != vote for call, _, _ in server.grants)
+        yield _forgotten("vote", server, old, saved, "without a vote", before, has_effect=has_effect)
+
+
+def snapshot_is_restored(server: Instance) -> Iterator[WrongStep]:
+    """A field with a copy of the snapshot may stay empty, until the server sends or saves that copy."""
+    old = server.predecessor
+    saved = _last_save(old) if old else None
+    if old is None or saved is None or not saved.snapshot or server.snapshot.made is None:
+        return
+    uses: list[tuple[j.Event, str]] = [(each, "saved") for each in server.saves if not each.snapshot]
+    for call in server.sent:
+        values = (call.args.sent or {}).values()
+        if call.kind == "install" and not any(value for value in values if type(value) is not int):
+            uses.append((call.sent, "sent"))
+    for event, act in uses:
+        if not any(server.snapshot.until(event)):
+            yield WrongStep(
+                "snapshot not restored",
+                f"{server} had saved a snapshot of {saved.snapshot} bytes, restarted at {time_of(_start(server))}, "
+                f"and {act} an empty one at {time_of(event)}",
+                f"does Make set {'.'.join(server.snapshot.made.variable)} from ReadSnapshot?",
+                event=event,
+                change=server.snapshot.made,
+                context=[saved],
+                places=_readers(server),
+            )
+
+
+def _forgotten(
+    name: Name, server: Instance, old: Instance, saved: j.Saved, after: str, before: str, *, has_effect: bool = True
+) -> WrongStep:
+    state, start, readers = server.state, _start(server), _readers(server)
+    made, last = getattr(server, name).made, getattr(old, name).last_change(saved)
+    said = f"{server} restarted at {time_of(start)} {after}, but its last Save was {before}"
+    context: list[Change | j.Saved | Fact | None] = [
+        made,
+        last,
+        saved,
+        _copy_behind(old, server.variables[name], saved),
+    ]
+    kind, question = KINDS[name], f"does the Save contain the {name}, and does Make restore it, in the same order?"
+    change, line = made, state.source.head("Make")
+    if not any(map(state.source.has_run, readers)):
+        kind, question, change = "nothing restored", "does Make call ReadRaftState of its persister?", None
+        if reason := readers and Places(state.source, server.variables, server.history).why_uncalled(readers):
+            question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
+    elif made and made.old is ABSENT:  # no line has replaced the constructor's value
+        idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_STEP), None)
+        if idle and idle.stack and idle.stack[0][:2] in {at[:2] for at in state.code.writers(made.variable)}:
+            change, line = None, idle.stack[0]
+        context.append(idle)
+    return WrongStep(
+        kind,
+        said,
+        question,
+        event=start,
+        change=change,
+        line=line,
+        context=context,
+        places=readers,
+        has_effect=has_effect,
+    )
+
+
+def _copy_behind(old: Instance, field: Variable, saved: j.Saved) -> Change | None:
+    """The last change of a field's copy that the saving function reads, such as an encoded log."""
+    line = old.line_of(saved)
+    read = old.state.code.variables_in_function(line) if line else []
+    others = (other for other in read if other not in old.variables.values())
+    copies = [other for other in others if all(step.of(field) for step in old.steps if step.of(other))]
+    return next((c for c in old.state.last_changes(old.owner, copies, saved.time) if not c.is_initial), None)
+
+
+def _start(server: Instance) -> j.Start:
+    return server.history.servers[server.me].starts[server.owner.incarnation - 1]
+
+
+def _readers(server: Instance) -> list[Line]:
+    return server.state.source.reads("ReadRaftState") or server.state.source.reads("ReadState")
+
+
+def _last_save(old: Instance) -> j.Saved | None:
+    """The Save from which the next instance starts; None if that is uncertain, as after a Save during the crash."""
+    saves = [saved for saved in old.history.servers[old.me].saves if saved.incarnation == old.owner.incarnation]
+    return saves[-1] if old.saves and old.saves[-1] is saves[-1] else None
+
+
+def _saved(old: Instance, track: Track[T], saved: j.Saved) -> T:
+    """The value that a Save certainly contains. A thread may encode the state, release the lock, and then save."""
+    origins, value = old.state.recording.origins, track.at(saved)
+    for change in reversed([change for change in track.changes if change.origin.event < saved.number]):
+        savers = {origins[each.number].ident for each in old.saves if each.number > change.origin.event}
+        if change.origin.ident in savers or change.time < saved.time - SETTLING_TIME:
+            break
+        value = track.before(change)
+    return value
+
+
+def _restored(server: Instance, track: Track[T]) -> list[T]:
+    """The value when Make returns, and those that the server's own threads assign soon afterwards."""
+    until, step_of = _start(server).time + SETTLING_TIME, server.state.step_of
+    soon = (change for change in track.changes if change.time < until and not step_of[change].handling)
+    return [track.first, *map(track.after, soon)]

@@ -1,0 +1,144 @@
+"""Figure 2, State: the term, the vote and the log are saved before a message relies on them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any, TypeVar
+
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
+from labrun.labs.lab2.steps.match_index import acknowledged_by
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch import journal as j
+from labwatch.findings.finding import Certainty
+from labwatch.findings.state_index import MAX_STEP
+from labwatch.findings.track import Track
+from labwatch.state.recording import Change
+
+T = TypeVar("T")
+
+
+def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
+    """A candidate may ask for votes while it saves its own one, but it must have saved that before it leads."""
+    if _saves_ahead(server, "vote") or not _saves_contain_votes(server):
+        return
+    uses: list[tuple[j.Event, int, str, Certainty]] = []
+    uses += [(ended, call.term, "granted its vote", "proved") for call, _, ended in server.grants]
+    uses += [(sent, term, "acted as leader", "proved") for term, sent in server.led.items()]
+    for term, sent in server.candidacies.items():
+        saves_soon = any(sent.time <= saved.time <= sent.time + SETTLING_TIME for saved in server.saves)
+        if term not in server.led and not saves_soon and sent.time + SETTLING_TIME < server.end:
+            uses.append((sent, term, "asked for votes", "warning"))
+    for event, term, act, certainty in uses:
+        vote = server.vote.at(event)
+        if server.term.at(event) != term or type(vote) is not int or vote < 0:
+            continue
+        if _saved(server, server.vote, event) != vote:
+            kind, change = "vote not saved", server.vote.last_change(event)
+        elif _saved(server, server.term, event) < term and not _saves_ahead(server, "term"):
+            kind, change = "term not saved", server.term.last_change(event)
+        else:
+            continue
+        yield _unsaved(kind, server, f"{act} in term {term}", event, change, certainty)
+
+
+def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
+    """A follower saves entries before it acknowledges them, and a leader before it counts its own copy."""
+    if _saves_ahead(server, "log"):
+        return
+    uses: list[tuple[j.Event, int, str]] = []
+    if not _successes_say_more(server):
+        accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
+        uses += [(ended, call.last, "acknowledged") for call, _, ended in accepted if call.entries]
+    for edit in server.commit.edits:
+        event, term = server.event_before(edit.change), server.term.after(edit.change)
+        counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
+        if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):
+            uses.append((event, edit.after, "committed"))
+    for event, index, act in uses:
+        log, saved = server.log.at(event), _saved(server, server.log, event)
+        if log and saved and log.term(index) is not None and not saved.has(index, log):
+            yield _unsaved("entry not saved", server, f"{act} entry {index}", event, _adding(server, index, log, event))
+
+
+def term_is_saved(server: Instance) -> Iterator[WrongStep]:
+    """A handler saves the term that it adopts before it replies. Only a vote or entries make this unsafe."""
+    if _saves_ahead(server, "term"):
+        return
+    for exchange in server.handled:
+        call, _, ended = exchange
+        if server.term.at(ended) != call.term or _saved(server, server.term, ended) >= call.term:
+            continue
+        change = server.term.last_change(ended)
+        relies = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
+        if relies or (change and server.state.step_of[change].handling is call):
+            act = f"answered {call.sent.method_name} in term {call.term}"
+            yield _unsaved("term not saved", server, act, ended, change, "proved" if relies else "warning")
+
+
+def _unsaved(
+    kind: str, server: Instance, act: str, event: j.Event, change: Change | None, certainty: Certainty = "proved"
+) -> WrongStep:
+    is_lost = server.crash <= server.end and not _saves_after(server, event, server.end)
+    crash = f", and its crash at {server.crash:.3f} s lost the change" if is_lost else ""
+    field = ".".join(change.variable) if change else "its state"
+    return WrongStep(
+        kind,
+        f"{server} {act} at {time_of(event)} with no Save since it changed {field}{crash} (Figure 2, State)",
+        event=event,
+        change=change,
+        context=[server.last_save(event)],
+        certainty=certainty,
+        has_effect=is_lost,
+    )
+
+
+def _saved(server: Instance, track: Track[T], event: j.Event) -> T:
+    """The value of a variable at the last Save before an event."""
+    saved = server.last_save(event)
+    return track.at(saved) if saved else track.first
+
+
+def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
+    return any(event.number < saved.number and saved.time <= event.time + seconds for saved in server.saves)
+
+
+def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
+    """The last change before an event that gave the log an entry."""
+    earlier = (change for change in reversed(server.log.changes) if change.origin.event < event.number)
+    return next((c for c in earlier if not ((before := server.log.before(c)) and before.has(index, log))), None)
+
+
+def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:
+    """The number of followers that have acknowledged an index to a leader."""
+    peers = (peer for peer in range(server.history.n) if peer != server.me)
+    return sum(max(acknowledged_by(server, peer, term, event), default=0) >= index for peer in peers)
+
+
+def _successes_say_more(server: Instance) -> bool:
+    """Whether successful replies differ in a field that the paper lacks, which may say how much is saved."""
+    calls = (e.call for other in server.others for e in other.handled if e.call.reply.success)
+    return len({repr([(call.reply.sent or {}).get(name) for name, _ in call.method.reply.own]) for call in calls}) > 1
+
+
+def _saves_ahead(server: Instance, name: str) -> bool:
+    """Whether this Raft saves a new value first and assigns it then, so that its fields do not show what is saved."""
+    origins = server.state.recording.origins
+    for other in server.others:
+        track: Track[Any] = getattr(other, name)
+        for edit in track.edits:
+            change = edit.changes[0]
+            saved = other.last_save(j.Event(change.origin.event + 1, change.time))
+            if not saved or origins[saved.number].ident != change.origin.ident or change.time > saved.time + MAX_STEP:
+                return False
+    return True
+
+
+def _saves_contain_votes(server: Instance) -> bool:
+    """Whether different votes give different Saves. A Raft may save only the term, and not vote in it again."""
+    votes: dict[int, set[str]] = defaultdict(set)  # by digest
+    for other in server.others:
+        for saved in other.saves:
+            votes[saved.digest].add(repr(other.vote.at(saved)))
+    return all(len(each) == 1 for each in votes.values())

@@ -1,0 +1,122 @@
+"""The values that a variable of one owner had in a recording, and the steps that changed them."""
+
+from __future__ import annotations
+
+import functools
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Sequence
+from itertools import groupby
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from labwatch import journal as j
+from labwatch.findings.state_index import StateIndex, Step, concerns
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change, Owner, fields_after
+from labwatch.state.values import Object, Value
+
+T = TypeVar("T")
+
+
+class Edit(NamedTuple, Generic[T]):
+    """The effect of one step on a variable."""
+
+    step: Step[Any]
+    changes: Sequence[Change]
+    before: T
+    after: T
+
+    @property
+    def change(self) -> Change:
+        return self.changes[-1]
+
+
+class Track(Generic[T]):
+    """The history of a value that `combine` computes from some variables. A missing variable, or (), reads as None.
+
+    From the time `until` (s) on, all variables read as None.
+    """
+
+    def __init__(
+        self,
+        state: StateIndex[Any],
+        owner: Owner,
+        variables: Sequence[Variable],
+        combine: Callable[..., T] = lambda value: value,
+        until: float = float("inf"),
+    ) -> None:
+        self._state = state
+        self.made: Change | None = None  # the last change before the owner's entry point returned
+        self.changes: list[Change] = []  # the later ones that gave a new value
+        self._values = [combine(*(None for _ in variables))]  # the first one, and the one after each of `changes`
+        fields: dict[str, Value] = {}
+        for change in state.changes[owner]:
+            if concerns(change, *variables):
+                fields = fields_after([change], fields)
+                known = Object("", fields if change.time < until else {})
+                value = combine(*(read(known, variable) if variable else None for variable in variables))
+                if change.is_initial:
+                    self.made, self.changes, self._values = change, [], [value]
+                elif value != self._values[-1]:
+                    self.changes.append(change)
+                    self._values.append(value)
+
+    @property
+    def first(self) -> T:
+        return self._values[0]
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether each change was recorded when it happened, and not found later."""
+        return all(change.origin.stack for change in self.changes)
+
+    def at(self, event: j.Event) -> T:
+        return self._values[self._count_before(event)]
+
+    def at_time(self, time: float) -> T:
+        return self._values[bisect_right(self.changes, time, key=lambda change: change.time)]
+
+    def before(self, change: Change) -> T:
+        """The value just before a change of any variable."""
+        position = self._state.position
+        return self._values[bisect_left(self.changes, position[change], key=position.__getitem__)]
+
+    def after(self, change: Change) -> T:
+        position = self._state.position
+        return self._values[bisect_right(self.changes, position[change], key=position.__getitem__)]
+
+    def until(self, event: j.Event) -> Sequence[T]:
+        """All values before an event."""
+        return self._values[: self._count_before(event) + 1]
+
+    def last_change(self, event: j.Event) -> Change | None:
+        """The change that gave the variable its value at an event."""
+        count = self._count_before(event)
+        return self.changes[count - 1] if count else self.made
+
+    def _count_before(self, event: j.Event) -> int:
+        return bisect_left(self.changes, event.number, key=lambda change: change.origin.event)
+
+    @functools.cached_property
+    def edits(self) -> list[Edit[T]]:
+        """The steps that left another value than they found."""
+        edits = []
+        for step, of_step in groupby(self.changes, self._state.step_of.__getitem__):
+            changes = list(of_step)
+            edits.append(Edit(step, changes, self.before(changes[0]), self.after(changes[-1])))
+        return [edit for edit in edits if edit.before != edit.after]
+
+
+def read(value: Value, variable: Variable) -> Value:
+    """Read a variable in an object. A variable in a list or dict of objects gives a dict with the same keys."""
+    if not variable:
+        return value
+    if isinstance(value, Object):
+        return read(value.fields.get(variable[0]), variable[1:])
+    return {key: read(part, variable) for key, part in by_key(value).items()} or None
+
+
+def by_key(value: Value) -> dict[Any, Value]:
+    """The items of a list or dict; {} for any other value."""
+    if isinstance(value, tuple):
+        return dict(enumerate(value))
+    return value if isinstance(value, dict) else {}
