@@ -1,6 +1,7 @@
 // Draw the trial on a canvas. `view` is the visible part, and `chosen` the selected item. This file changes neither.
 
 const ROW = { flags: 22, axis: 20, story: 15, storyRows: 3, network: 12, gap: 8 };
+const LANE = { least: 34, roomy: 52, most: 140 }; // px; a lower lane than `roomy` has crowded labels
 const BAND = { unknown: 1, follower: 3, candidate: 7, leader: 9 }; // half of its height, by role
 const DASHES = { vote: [6, 3], method2: [6, 3], other: [8, 3, 2, 3] }; // by kind of message; the others are solid
 const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2 };
@@ -69,15 +70,15 @@ function stripes(colour, ground, size, width) {
   return pattern;
 }
 
-// Compute the positions of rows and lanes, for the canvas's width and the px between its top and the window's end.
-function layOut(trial, width, room) {
+// Compute the positions of rows and lanes, for the canvas's width and the px of height that the window has for it.
+function layOut(trial, width, room, leastLane = LANE.least) {
   const gutter = width < 600 ? 46 : 104;
   const story = ROW.flags + ROW.axis;
   const checks = story + ROW.story * ROW.storyRows + ROW.gap;
   const network = checks + checksHeight(trial);
   const history = network + ROW.network + ROW.gap;
   const top = history + historyHeight(trial);
-  const lane = Math.max(52, Math.min(140, (room - top - 100) / Math.max(1, trial.servers)));
+  const lane = Math.max(leastLane, Math.min(LANE.most, Math.floor((room - top - ROW.gap) / Math.max(1, trial.servers))));
   return { width, gutter, story, checks, network, history, top, lane, height: top + lane * trial.servers + ROW.gap };
 }
 

@@ -2,7 +2,7 @@
 // its return. A green line connects the boxes in the order that the checker found. If that order is incomplete, red
 // lines lead from its end to the operations of which one would have to be next.
 
-const CLIENT = 16; // px for a row
+const CLIENT = { roomy: 16, low: 12, many: 8 }; // px for a row, which is low with this many clients or more
 const MOST_OPERATIONS = 500; // in view, up to which the boxes have words
 
 // Add values to the history that drawing needs: rows, and for each operation a time at which it may have taken effect.
@@ -15,6 +15,7 @@ function prepareHistory({ history, end }) {
   }));
   history.all = all;
   history.clients = [...new Set(all.map(({ client }) => client))].sort((a, b) => a - b);
+  history.row = history.clients.length < CLIENT.many ? CLIENT.roomy : CLIENT.low;
   history.ordered = all.filter(({ place }) => place >= 0).sort((a, b) => a.place - b.place);
   let earliest = 0;
   for (const operation of history.ordered) operation.moment = earliest = Math.max(earliest, operation.called);
@@ -25,7 +26,7 @@ function prepareHistory({ history, end }) {
   }
 }
 
-const historyHeight = ({ history }) => (history ? CLIENT * (history.clients.length + 1) + ROW.gap : 0);
+const historyHeight = ({ history }) => (history ? history.row * (history.clients.length + 1) + ROW.gap : 0);
 
 // The times of the last operations in the order, and of the operations that cannot continue it.
 function aroundError({ all, ordered }) {
@@ -49,13 +50,13 @@ function drawHistory(painter) {
   const y = (operation) => rowOf(painter, operation.client);
   for (const client of history.clients) {
     c.fillStyle = theme.lane;
-    c.fillRect(layout.gutter, rowOf(painter, client) - CLIENT / 2 + 1, layout.width, CLIENT - 2);
+    c.fillRect(layout.gutter, rowOf(painter, client) - history.row / 2 + 1, layout.width, history.row - 2);
   }
   c.font = `10px ${FONT}`;
   for (const operation of seen) {
     const x = painter.x(operation.called);
     const w = Math.max(painter.x(operation.returned) - x, 1.5);
-    const [top, height] = [y(operation) - CLIENT / 2 + 3, CLIENT - 6];
+    const [top, height] = [y(operation) - 5, 10];
     c.fillStyle = operation.kind === "Get" ? theme.paper : theme.follower;
     c.fillRect(x, top, w, height);
     c.strokeStyle = operation.i === chosen.operation ? theme.chosen : operation.isWrong ? theme.failure : theme.muted;
@@ -102,7 +103,7 @@ function drawOrder(painter, y) {
 }
 
 function rowOf({ layout, trial }, client) {
-  return layout.history + CLIENT * (trial.history.clients.indexOf(client) + 1.5);
+  return layout.history + trial.history.row * (trial.history.clients.indexOf(client) + 1.5);
 }
 
 function drawHistoryNames({ c, theme, layout, trial }) {
@@ -114,7 +115,7 @@ function drawHistoryNames({ c, theme, layout, trial }) {
   for (const client of history.clients)
     c.fillText(narrow ? `C${client}` : `client ${client}`, 8, rowOf({ layout, trial }, client));
   c.fillStyle = theme.ink;
-  const y = layout.history + CLIENT / 2;
+  const y = layout.history + history.row / 2;
   c.fillText(narrow ? "key" : `key ${quoted(history.key)}`, 8, y);
   c.fillStyle = theme.muted;
   c.fillText(verdictOf(history), layout.gutter + 5, y);
@@ -131,7 +132,7 @@ function verdictOf({ verdict, all, left_out }) {
 function findOperation(painter, x, y) {
   const { history } = painter.trial;
   const near = ({ called, returned, client }) =>
-    Math.abs(rowOf(painter, client) - y) < CLIENT / 2 && painter.x(called) - 2 <= x && x <= painter.x(returned) + 2;
+    Math.abs(rowOf(painter, client) - y) < history.row / 2 && painter.x(called) - 2 <= x && x <= painter.x(returned) + 2;
   const found = history?.all.findLast(near);
   return found ? { operation: found.i } : null;
 }

@@ -3,8 +3,8 @@
 const TERM_COLOURS = 8; // the classes term0 to term7 of picture.css
 const MAX_SINGLE = 16; // indices up to which each has a column
 const MIN_RUN = 4; // in a longer log, this many indices at which nothing differs share a column
-const LOG_ROW = 24; // px
-const LOGS_MARGIN = 66; // px of the heading, the indices and a scroll bar
+const LOG_ROW = 18; // px
+const LOGS_MARGIN = 56; // px of the heading, the indices and a scroll bar
 
 function prepareLogs(trial) {
   const log = trial.fields?.log;

@@ -52,13 +52,26 @@ class Picture {
   resize() {
     const width = Math.max(240, byId("drawing").clientWidth);
     const before = this.room;
-    const layout = layOut(this.trial, width, window.innerHeight - byId("drawing").offsetTop - logsHeight(this.trial));
     this.width = width;
+    this.remakeOverview();
+    const layout = this.fitIntoWindow();
     this.room = width - layout.gutter; // px of the axis that are seen
     if (before) this.view.scale *= this.room / before;
     this.painter.resize(layout);
-    this.remakeOverview();
     this.redraw();
+  }
+
+  // Return a layout with which the lanes and the logs are in the window together. The explanation stands above them if
+  // that leaves room enough, and otherwise beside them.
+  fitIntoWindow() {
+    const { trial, width } = this;
+    const below = byId("overview").offsetHeight + logsHeight(trial);
+    const room = () => Math.floor(window.innerHeight - byId("drawing").offsetTop - below) - 1;
+    document.querySelector("header").append(byId("explanation"));
+    const isNarrow = byId("side").offsetLeft === byId("drawing").offsetLeft; // then the page scrolls in any case
+    if (isNarrow) return layOut(trial, width, room(), LANE.roomy);
+    if (layOut(trial, width, room()).lane < LANE.roomy) byId("side").prepend(byId("explanation"));
+    return layOut(trial, width, room());
   }
 
   remakeOverview() {

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from kvraft._harness.history import Operation, describe
 from labrun import HOME
 from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.trials.virtual_time import VirtualTrial, Window
@@ -151,6 +152,27 @@ def test_logs_stand_one_above_the_other_in_the_colours_of_their_terms(chromium, 
     click(shown, "#logs tr:nth-child(3) td:nth-child(4) button")
     assert shown.value("document.querySelector('.marked').innerText").startswith("3 Entry(term=2, command='c')")
     assert shown.value("document.documentElement.scrollWidth") <= width
+    assert shown.complaints == []
+
+
+@pytest.mark.parametrize(("servers", "clients", "place"), [(3, 0, "header"), (5, 5, "#side"), (7, 15, "#side")])
+def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
+    chromium, tmp_path, servers, clients, place
+):
+    words = "many words " * 12
+    fake = PictureTrial(servers, test="TestLong", message="it failed", causes=[words] * 3, recorded_facts=[words] * 6)
+    fake.now = 10
+    fake.journal.ended_trial()
+    if clients:
+        fake.header["history"] = describe([Operation("Get", "k", "wrong", n, 1, 2) for n in range(clients)])
+    changes = [change(1, "log", (entry(0), entry(1, "a")), server=n) for n in range(servers)]
+    write(tmp_path / "page.html", page(fake.lines(), Recording(changes=changes)))
+    shown = chromium.open(tmp_path / "page.html", 1366, 900)
+    shown.press("l")
+    assert figure(shown) == ["1"] * (1 + servers)
+    assert evaluate(shown, "trial.history?.clients.length ?? 0") == clients
+    assert shown.value("document.querySelector('#logs tr:last-child').getBoundingClientRect().bottom + scrollY") <= 900
+    assert shown.value(f"document.querySelector('{place} #causes').getBoundingClientRect().bottom") <= 900
     assert shown.complaints == []
 
 
