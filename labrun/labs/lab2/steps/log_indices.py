@@ -135,19 +135,16 @@ def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> boo
 
 
 def _numberings(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Iterator[Numbering]:
-    """The candidates. An offset is a number that changes only in steps that also change the log."""
+    """The candidates. An offset is a number that usually changes together with the log."""
     yield Numbering()
-    with_log: Counter[Variable] = Counter()
-    alone: set[Variable] = set()
+    scores: Counter[Variable] = Counter()
     for instance, log in lists.items():
         editing = {instance.state.step_of[change] for change in log.changes}
         for step in instance.steps:
-            numbers = [c.variable for c in step.changes if type(c.new) is int and c.path == c.variable]
-            if step in editing:
-                with_log.update(numbers)
-            elif not any(call.kind == "install" for call in instance.requests_in(step)):  # the log may stay empty
-                alone.update(numbers)
-    yield from (Numbering(offset=field) for field in with_log if field not in alone)
+            for change in step.changes:
+                if type(change.new) is int and change.path == change.variable:
+                    scores[change.variable] += 1 if step in editing else -1
+    yield from (Numbering(offset=field) for field in +scores)
     last = (_items(growths[0].log) or [None])[-1]
     yield from (Numbering(index_part=part) for part, value in parts_of(last).items() if type(value) is int)
 

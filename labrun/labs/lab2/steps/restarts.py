@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.places import Places
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
+from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
@@ -17,7 +17,7 @@ from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
-from labwatch.state.values import ABSENT, value_text
+from labwatch.state.values import ABSENT, Key, parts_of, value_text
 
 T = TypeVar("T")
 
@@ -32,7 +32,7 @@ def state_is_restored(server: Instance) -> Iterator[WrongStep]:
         return
     term, restored = _saved(old, old.term, saved), max(_restored(server, server.term))
     if restored < term:
-        yield _forgotten("term", server, old, saved, f"in term {restored}", f"in term {term}")
+        yield _forgotten("term", server, old, saved, f"in term {restored}", f"was in term {term}")
         return  # a wrong order of the saved values is one mistake
     if restored == term:
         yield from _check_vote(server, old, saved, term)
@@ -48,10 +48,24 @@ def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Wron
     longest = max(log.last, at_save.last, at_crash.last)
     is_long = saved.time + MAX_STEP < old.crash and all(each.last > longest for each in logs)
     if is_short or is_long:
-        after, before = f"with a log up to index {logs[0].last}", f"with one up to index {log.last}"
+        after, before = f"with a log up to index {logs[0].last}", f"had one up to index {log.last}"
         if logs[0].last == log.last:
-            after, before = f"with entry {log.last} of term {logs[0].term(log.last)!r}", "with another one"
+            after, before = f"with entry {log.last} of term {logs[0].term(log.last)!r}", "had another one"
         yield _forgotten("log", server, old, saved, after, before)
+    elif log == at_crash and (index := _other_command(server, log, logs[-1])):
+        yield _forgotten("log", server, old, saved, f"with a command at index {index}", "had another one")
+
+
+def _other_command(server: Instance, one: Log, other: Log) -> int | None:
+    """The first index at which two logs have different numbers or strings as commands."""
+    names = next((fields.entry for fields in server.history.classes.values() if fields.entry), None)
+    key = names.keys.get("command") if names else None
+    part = key if isinstance(key, str) else Key(key)
+    for index in range(max(one.first, other.first) + 1, min(one.last, other.last) + 1):
+        a, b = (parts_of(log.items[index - log.first]).get(part) for log in (one, other))
+        if type(a) is type(b) and type(a) in (int, str) and a != b:
+            return index
+    return None
 
 
 def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[WrongStep]:
@@ -59,7 +73,7 @@ def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> I
     has_voted = any(call.term == term for call, _, _ in old.grants) or term in old.led
     no_vote = [other.vote.first for other in server.others if other.owner.incarnation == 1]
     if has_voted and vote == old.vote.at(saved) and vote not in no_vote and all(each in no_vote for each in votes):
-        before = f"with its vote for server {value_text(vote)} in term {term}"
+        before = f"had voted for server {value_text(vote)} in term {term}"
         has_effect = any(call.term == term and call.sent.server != vote for call, _, _ in server.grants)
         yield _forgotten("vote", server, old, saved, "without a vote", before, has_effect=has_effect)
 
@@ -94,7 +108,7 @@ def _forgotten(
 ) -> WrongStep:
     state, start, readers = server.state, _start(server), _readers(server)
     made, last = getattr(server, name).made, getattr(old, name).last_change(saved)
-    said = f"{server} restarted at {time_of(start)} {after}, but its last Save was {before}"
+    said = f"{server} restarted at {time_of(start)} {after}, but {before} at its last Save"
     context: list[Change | j.Saved | Fact | None] = [
         made,
         last,

@@ -61,6 +61,8 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     for name, pattern in USUAL_NAMES.items():
         likely = [field for field in used if re.fullmatch(pattern, plainly(field[-1]))]
         likely += [field for field in in_source.get(name, ()) if field in fields]
+        if name == "role":  # `state` may be an object with all other variables
+            likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
         scores = +behaviour.scores[name] if behaviour else Counter[Variable]()
         candidates = [*sorted(scores, key=lambda field: (field not in likely, -scores[field])), *likely]
         found[name] = next((field for field in candidates if field not in found.values()), ())

@@ -22,6 +22,7 @@ def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event:
         if start.term is not None:
             starts[start.server, start.term].append(start)
     seen: Counter[tuple[Path, str | Key]] = Counter()  # how often each candidate has gained items
+    lists = {change.path for change in changes if change.start is not None}
     added: dict[tuple[Path, str | Key], dict[tuple[int, int], list[Change]]] = defaultdict(lambda: defaultdict(list))
     for change in changes:
         is_traceable = not change.is_initial and change.origin.event >= first_event  # to a call of Start
@@ -31,9 +32,9 @@ def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event:
                 if is_single and is_traceable and (change.owner.server, number) in starts:
                     added[path, step][change.owner.server, number].append(change)
 
-    def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, int]:
+    def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, bool, int]:
         matches = sum(min(len(found), len(starts[key])) for key, found in added[candidate].items())
-        return matches, "term" in str(candidate[1]).lower(), seen[candidate]
+        return matches, "term" in str(candidate[1]).lower(), candidate[0] in lists, seen[candidate]
 
     best = max(seen, key=evidence, default=None)
     if best is None or not any(evidence(best)[:2]):
