@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
 
 from labrun.labs.record import EntryPoint
+from labrun.watchers.wait_recorder import WaitRecorder
 from labsim import World
 from labsim.race.added_names import add_builtins
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread
+from labsim.scheduler.wait_sampler import Blocked
 from labwatch import Journal
 from labwatch.source import Source
 from labwatch.state.critical_sections import CriticalSections
@@ -27,6 +29,7 @@ class TrialRecorder(Recorder):
     def __init__(self, source: Source, is_solution: Callable[[str], bool], since: float, until: float | None) -> None:
         super().__init__(source, since, until)
         self._is_solution = is_solution
+        self._waits = WaitRecorder(self.recording, source, is_solution, self.owner_of)
 
     def begin(self, world: World) -> Journal:
         """Return the journal that must observe the trial in this world."""
@@ -34,6 +37,9 @@ class TrialRecorder(Recorder):
         scheduler.on_start = self.note_start
         scheduler.observer = _LockObserver(scheduler, CriticalSections(self.recording))
         return self.start(world.now, lambda: (scheduler.current.name, scheduler.current.number))
+
+    def note_waits(self, threads: Mapping[int, Blocked], until: float) -> None:
+        self.sample(lambda now: self._waits.sample(threads, now, until - self._journal.origin, self._journal.origin))
 
     def follow(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
         before = entry.before_recording.load() if entry.before_recording else None

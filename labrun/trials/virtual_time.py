@@ -166,6 +166,7 @@ class VirtualTrial(WorldTrial):
             report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
             compiler=rewriting_asserts(test.rewritten, self._recorder.compile if self._recorder else None),
+            on_waits=self._recorder.note_waits if self._recorder else None,
         )
         world.scheduler.on_busy = self._note_busy_loop
 

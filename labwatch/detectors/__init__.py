@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from labwatch.detectors import circumstances, encoding, exceptions, fields, locks, pitfalls
+from labwatch.detectors import (
+    circumstances,
+    encoding,
+    exceptions,
+    fields,
+    locks,
+    lost_wake_ups,
+    pitfalls,
+    waiting_loops,
+)
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.finding import Detector, only_if
 
@@ -30,16 +39,24 @@ DISTORTIONS: list[Detector[AnyTrial]] = [
 ]
 """Circumstances that delay messages. They come before the detectors that would take the delays for mistakes."""
 
+WAITS: list[Detector[AnyTrial]] = [locks.wait_with_lock_held, lost_wake_ups.lost_wake_up]
+"""The waits that stop a server. They come before a lab's symptoms, which they explain."""
+
+WAITING_LOOPS: list[Detector[AnyTrial]] = [waiting_loops.loop_joins_call, waiting_loops.loop_waits_in_call]
+"""Waits for a Call, which a protocol may intend. They come after a lab's symptoms."""
+
 DETECTORS: list[Detector[AnyTrial]] = [
     *WITHOUT_JOURNAL,
     circumstances.incomplete_journal,
     *PITFALLS,
     *DEFECTS,
     # A protocol may rightly call its peers with a lock held, or wait in a handler.
-    *only_if(locks.has_stuck_handler, locks.call_with_lock_held, locks.wait_with_lock_held),
+    *only_if(locks.has_stuck_handler, locks.call_with_lock_held),
     *DISTORTIONS,
+    *WAITS,
+    *WAITING_LOOPS,
     fields.last_changes,
 ]
 
-INSPECTIONS: list[Detector[AnyTrial]] = []
+INSPECTIONS: list[Detector[AnyTrial]] = [locks.server_stays_locked, lost_wake_ups.long_lost_wake_up]
 """The detectors of --inspect, which also get trials that have passed. They yield proved findings and warnings."""

@@ -3,27 +3,52 @@
 from __future__ import annotations
 
 import linecache
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Any
 
 from labrpc.harness.threads import ThreadFacts
+from labrpc.harness.wording import counted, joined, listed
+from labwatch.detectors.waits import (
+    ALL_DELAYS,
+    LATELY,
+    LONG,
+    OVERDUE,
+    describe_period,
+    describe_wait,
+    duration,
+    has_stalled,
+    is_call,
+    lasts,
+    live_blockages,
+    wait_fact,
+)
 from labwatch.findings.examined_trial import AnyTrial
-from labwatch.findings.finding import CONTEXT, DEFECT, STALL, SYMPTOM, TIMING, WARNING, Finding, detects
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import CONTEXT, DEFECT, SYMPTOM, TIMING, Finding, detects
+from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
+from labwatch.state.recording import Blockage, Wait
 from labwatch.trial_model import Call
 
 SLOW_HANDLER = 0.1  # s
 STUCK_HANDLER = 1.0  # s
+MAX_WAITERS = 3  # functions that are named
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
-ALL_DELAYS = (WARNING, SYMPTOM, TIMING, STALL)  # while threads wait for each other, nothing else can work
 
 
 @detects("Call with a lock held", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
 def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
     """A line of the solution called another server inside `with lock`, or between acquire and release."""
     if call := trial.evidence.locked_call:
+        blockages = live_blockages(trial.state) if trial.state else ()
+        at_line = [blockage for blockage in blockages if blockage.lock and blockage.holder.line[:2] == call.line[:2]]
         yield Finding(
             f"server {call.server} calls {call.method} at {call.line}, in {call.line.function}, while it holds "
-            f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long"
+            f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long",
+            blamed=call.line if trial.evidence.source.has_run(call.line) else None,
+            facts=list(_facts_of(_longest(at_line))) if at_line else (),
         )
 
 
@@ -33,20 +58,114 @@ def lock_taken_twice(trial: AnyTrial) -> Iterator[Finding]:
     for own in trial.evidence.self_deadlocks:
         yield Finding(
             f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: "
-            f"{own.held_at.function} took it, and is at {own.held_at}"
+            f"{own.held_at.function} took it, and is at {own.held_at}",
+            blamed=own.at if trial.evidence.source.has_run(own.at) else None,
         )
 
 
-@detects("wait with a lock held", SYMPTOM)
+@detects("wait with a lock held", SYMPTOM, explains=ALL_DELAYS)
 def wait_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
-    """When the test failed, a thread slept or waited for another one while it held a lock."""
+    """Before a failure, threads needed a lock for long, while its holder slept or waited for another thread.
+
+    Without a recording, the stacks at the failure show the holder, but no times.
+    """
+    if not has_stalled(trial):
+        return
+    if trial.state:
+        by_line: dict[Line, list[Blockage]] = defaultdict(list)
+        for blockage in live_blockages(trial.state):
+            if blockage.lock and blockage.until > trial.state.end - LATELY:
+                by_line[_root(blockage, trial.state).holder.line].append(blockage)
+        worst = max(by_line.values(), key=duration, default=[])
+        if duration(worst) >= LONG:
+            yield _held_lock(_root(_longest(worst), trial.state), trial.state)
+    if trial.evidence.is_hang or has_stuck_handler(trial):
+        yield from _locks_held_at_failure(trial)
+
+
+@detects("wait with a lock held", SYMPTOM)
+def server_stays_locked(trial: AnyTrial) -> Iterator[Finding]:
+    """At the end, a lock's holder waits for another thread without a timeout, and its server has long been silent."""
+    state = trial.state
+    if state is None:
+        return
+    for blockage in live_blockages(state):
+        holder = blockage.holder
+        is_endless = lasts(blockage.until, state) and not holder.is_timed and not is_call(holder)
+        if blockage.lock and is_endless and duration([blockage]) >= LONG and _is_silent(trial, blockage):
+            yield replace(_held_lock(_root(blockage, state), state), certainty="warning")
+
+
+def _longest(blockages: Iterable[Blockage]) -> Blockage:
+    return max(blockages, key=lambda blockage: duration([blockage]))
+
+
+def _behind(wait: Wait, state: StateIndex[Any]) -> Blockage | None:
+    """The last blockage in which a wait is one of the waiters."""
+    return next((each for each in reversed(state.recording.waits.blockages) if wait in each.waiters), None)
+
+
+def _root(blockage: Blockage, state: StateIndex[Any]) -> Blockage:
+    """Follow holders that need another lock to the one that waits for something else. In a cycle, return the first."""
+    chain = [blockage]
+    while (next_one := _behind(chain[-1].holder, state)) and next_one.lock:
+        if any(next_one.holder is each.holder for each in chain):
+            return blockage
+        chain.append(next_one)
+    return chain[-1]
+
+
+def _is_silent(trial: AnyTrial, blockage: Blockage) -> bool:
+    """Whether the holder's server has sent no request and finished no handler, once the blockage had begun."""
+    owner, since = blockage.holder.owner, blockage.since + OVERDUE
+    events = (event for call in trial.calls.values() for event in (call.sent, call.ended) if event)
+    return owner is not None and not any(e.server == owner.server and since < e.time < blockage.until for e in events)
+
+
+def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
+    holder, period = blockage.holder, describe_period(blockage.since, blockage.until, state)
+    waiters = list(dict.fromkeys(waiter.stack[-1].function for waiter in blockage.waiters))
+    said = (
+        f"{describe_wait(holder)} while it holds {blockage.lock}. Its {holder.text or 'wait'} has kept "
+        f"{listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)} from that lock {period}"
+    )
+    question = "can it release the lock while it waits?"
+    facts = list(_facts_of(blockage))
+    if awaited := _behind(holder, state):
+        other = awaited.holder
+        if awaited.lock:
+            said += f". {describe_wait(other)} while it holds {awaited.lock}, which {holder.name} needs"
+            question = "do all threads take the two locks in the same order?"
+        facts.append(wait_fact(other, f"is the thread for which {holder.line.function} waits"))
+    return Finding(said, question, blamed=holder.line, facts=facts)
+
+
+def _facts_of(blockage: Blockage) -> Iterator[Fact]:
+    """Describe the holder's wait, and the oldest waiter of each function."""
+    call = f" in {blockage.holder.text}" if blockage.holder.text else ""
+    yield wait_fact(blockage.holder, f"began to wait{call} with {blockage.lock} held")
+    by_function: dict[str, list[Wait]] = defaultdict(list)
+    for waiter in blockage.waiters:
+        by_function[waiter.stack[-1].function].append(waiter)
+    for first, *later in list(by_function.values())[:MAX_WAITERS]:
+        more = f", and {counted(len(later), 'more thread')} later," if later else ""
+        yield replace(
+            wait_fact(first, f"began to wait for that lock{more}"), owner=first.owner or blockage.holder.owner
+        )
+
+
+def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
+    def wait_of(thread: ThreadFacts) -> Wait:
+        stack = (trial.source.line(place.file, place.line, place.function) for place in thread.stack)
+        return Wait(thread.name, thread.ident, tuple(stack), thread.call)
+
     threads = trial.evidence.threads
     for holder in threads:
         if holder.holds and holder.awaits is None and _is_blocked(holder):
-            said = f"{holder.name} waits at {line_of(trial, holder)} while it holds {holder.holds[0]}"
-            if other := next((t for t in threads if t.awaits and t.awaits.holder == holder.ident), None):
-                said += f", and {other.name} needs that lock at {line_of(trial, other)}"
-            yield Finding(said, "can it release the lock while it waits?")
+            said = f"{describe_wait(wait_of(holder))} while it holds {holder.holds[0]}"
+            if waiter := next((wait_of(t) for t in threads if t.awaits and t.awaits.holder == holder.ident), None):
+                said += f", and {waiter.name} needs that lock at {waiter.line}"
+            yield Finding(said, "can it release the lock while it waits?", blamed=wait_of(holder).line)
 
 
 def _is_blocked(thread: ThreadFacts) -> bool:

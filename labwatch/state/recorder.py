@@ -141,6 +141,16 @@ class Recorder:
         if self._is_on or self._next_switch != math.inf:
             self.recording.starts[ident] = self._origin()
 
+    @_guarded
+    def sample(self, look: Callable[[float], None]) -> None:
+        """While the recording is on, call a function that adds to it. It receives the journal's time."""
+        if self._is_on:
+            look(self._now())
+
+    def owner_of(self, value: object) -> Owner | None:
+        """The running server or client whose fields lead to an object."""
+        return _owner_of(self._nodes.get(id(value)))
+
     def finish(self, error: BaseException | None) -> Recording:
         """End the recording. `error` is the solution's exception, if one has ended the trial."""
         self._stop()

@@ -1,7 +1,8 @@
-"""The recording of one trial: changes of fields, decisions, messages, and origins of events."""
+"""The recording of one trial: changes of fields, decisions, messages, waits, and origins of events."""
 
 from __future__ import annotations
 
+import ast
 from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
@@ -148,6 +149,65 @@ class Raise:
 
 
 @dataclass(eq=False)
+class Wait:
+    """One wait of a thread of the solution."""
+
+    name: str  # of the thread, such as "server 2 ticker"
+    ident: int
+    stack: tuple[Line, ...]  # the solution's lines, innermost first
+    call: str  # the function of a library or of the harness that the innermost line has called, or ""
+    text: str = ""  # the same function as the line writes it, such as "applyCh.put"
+    owner: Owner | None = None
+    since: float | None = None  # None if the trial has no recording
+    is_timed: bool = False
+
+    @property
+    def line(self) -> Line:
+        return self.stack[0]
+
+
+@dataclass(eq=False)
+class Blockage:
+    """A period in which a thread waits with a lock held, or in a Call, and other threads wait for that thread."""
+
+    holder: Wait
+    lock: str  # its name; "" if the other threads join the holder
+    waiters: list[Wait]  # the oldest first
+    since: float
+    until: float  # infinite in a deadlock
+
+
+class Branch(NamedTuple):
+    """A decision in a dry run (labwatch.state.dry_run). An assignment decides whether it changes its field."""
+
+    line: Line  # where its statement begins
+    outcome: bool
+    condition: ast.expr | None  # None for an assignment or a `for`
+    reads: frozenset[str]  # the names of the attributes on which the outcome depends
+
+
+@dataclass(eq=False)
+class PendingWork:
+    """A period in which a waiting thread would have done something if it had been woken, after these branches."""
+
+    wait: Wait
+    branches: tuple[Branch, ...]
+    position: int  # how many changes had been recorded when the period was first seen
+    since: float
+    until: float  # infinite in a deadlock
+
+
+@dataclass(eq=False)
+class Waits:
+    """The waits of a trial, in the order of time. They come from samples, so a period may be 50 ms longer."""
+
+    blockages: list[Blockage] = field(default_factory=list)
+    pending: list[PendingWork] = field(default_factory=list)
+    # By the line of a wait: the lines and outcomes of the branches after which a woken thread would have waited again.
+    idle_paths: dict[Line, set[tuple[Line, bool]]] = field(default_factory=dict)
+
+
+@dataclass(eq=False)
 class Recording:
     """The recorded part of a trial. All lists are in the order of time."""
 
@@ -164,6 +224,7 @@ class Recording:
     starts: dict[int, Origin] = field(default_factory=dict)  # where each thread was started, by its number
     aliases: list[Alias] = field(default_factory=list)  # all that existed at some time, once for each pair of paths
     ran: dict[str, set[tuple[int, int]]] = field(default_factory=dict)  # in the whole trial; see Source
+    waits: Waits = field(default_factory=Waits)
     raised: Raise | None = None  # of the exception that ended the trial
     error: Exception | None = None  # an internal error that ended the recording
 

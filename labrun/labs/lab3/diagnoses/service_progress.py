@@ -13,7 +13,7 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields, named_servers, time_of
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
-from labwatch.detectors.locks import line_of, wait_with_lock_held
+from labwatch.detectors.locks import line_of
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import code_patterns
 from labwatch.source.lines import Line
@@ -35,7 +35,7 @@ def hanging(service: ServiceIndex) -> list[Operation]:
 
 @detects("wait with a lock held", SYMPTOM)
 def waits_with_lock(service: ServiceIndex) -> Iterator[Finding]:
-    """Operations hang or are slow, and a line of the service or one of the threads waits with a lock held."""
+    """Operations hang or are slow, and a line of the service waits with a lock held."""
     late = any(call.ended - call.sent > SLOW_STEP for call in service.harness.clerk_calls[-10 * service.trial.n :])
     if late and (hanging(service) or service.trial.evidence.failure == "too slow"):
         for line, lock in code_patterns.waits_with_lock(service.source):
@@ -44,8 +44,6 @@ def waits_with_lock(service: ServiceIndex) -> Iterator[Finding]:
                 "example to execute operations: do not wait with the lock held",
                 blamed=line,
             )
-    if service.trial.evidence.is_hang:
-        yield from wait_with_lock_held(service.trial)
 
 
 @detects("applyCh not read", SYMPTOM)

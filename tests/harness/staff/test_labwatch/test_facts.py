@@ -183,7 +183,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "            self.commitIndex = majority\n            self.applying.notify()\n",
         "            self.commitIndex = majority\n",
         "TestBasicAgree2B",
-        r"`not \(killed\(\) or .*` was true when it was last tested, with .*safe = 0.* in applier ",
+        r"began to wait in applying.wait  in applier .*\n.*safe: 0 -> 1  in advanceCommitIndex ",
     ),
     "a stale copy of the log": (
         "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",

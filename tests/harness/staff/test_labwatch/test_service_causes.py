@@ -101,7 +101,7 @@ MISTAKES = {
     "fills a queue with the lock held": (
         {REPEATED: f"            self.box.put(op)\n{REPEATED}", "import io\n": "import io, queue\n",
          "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n"},
-        "TestBasic3A", r"^server \d applier waits at server.py:\d+ while it holds \w+ of server \d",
+        "TestBasic3A", r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d. Its box.put has kept \w+",
     ),
     "pauses between operations": (
         {NUMBER: f"        time.sleep(0.05)\n{NUMBER}"}, "TestSpeed3A", r"^a clerk usually needs 5\d ms until it asks the leader",

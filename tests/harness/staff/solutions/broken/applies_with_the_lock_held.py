@@ -7,6 +7,7 @@ Part: 2D
 Caught by: TestSnapshotBasic2D: Snapshot has not returned for N s
 Caught by: TestSnapshotBasic2D: Start has not returned for N s
 Rate: 90%
+Cause: wait with a lock held
 Cause: slow handlers
 """
 

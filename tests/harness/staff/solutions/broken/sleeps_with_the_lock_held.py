@@ -7,6 +7,7 @@ Part: 2A
 Caught by: TestManyElections2A: expected one leader, got none
 Caught by: TestInitialElection2A: servers disagree on term
 Rate: 90%
+Cause: wait with a lock held
 Cause: slow handlers
 """
 
