@@ -201,7 +201,7 @@ class Detector:
         places = variable.name, frozenset(tuple(access.stack[:1]) for access in (first, second))
         if places not in self._reported:
             self._reported.add(places)
-            accesses = self._describe_access(first), self._describe_access(second)
+            accesses = self._describe_access(first, second), self._describe_access(second, first)
             name, owner, kind = self._name(variable, accesses[1])
             self.races.append(Race(name, owner, kind, self._scheduler.now() / SECOND, *accesses))
 
@@ -234,7 +234,7 @@ class Detector:
                             in_container = holder, f"{name}[{key!r}]" if type(key) in (int, str) else name
         return in_container
 
-    def _describe_access(self, access: Access) -> RacingAccess:
+    def _describe_access(self, access: Access, other: Access) -> RacingAccess:
         thread = access.thread
         stack = _places(access.stack) or [Place("?", 0, "?")]  # the harness reads messages in threads of its own
         return RacingAccess(
@@ -244,6 +244,7 @@ class Detector:
             linecache.getline(stack[0].file, stack[0].line).strip(),
             [self._name_of_lock(lock) for lock in access.locks],
             next(iter(_places(thread.started_at)), None),
+            _caller_without_lock(access.stack, [self._name_of_lock(lock) for lock in other.locks]),
         )
 
     def _name_of_lock(self, lock: Any) -> str:
@@ -259,6 +260,21 @@ def _kind(value: object) -> str:
     if isinstance(value, bool):
         return "flag"
     return "container" if isinstance(value, CONTAINERS) else "variable"
+
+
+def _caller_without_lock(stack: Stack, locks: list[str]) -> Place | None:
+    """Return the call that lacks one of the locks; None if the function of the access itself lacks it.
+
+    A helper leaves the lock to its callers. So the choice is the innermost function that names the lock, or else the
+    outermost one.
+    """
+    if not locks:
+        return None
+    naming = (
+        n for n, (code, _) in enumerate(stack) if any(lock in (*code.co_names, *code.co_consts) for lock in locks)
+    )
+    depth = next(naming, len(stack) - 1)
+    return _places(stack)[depth] if depth > 0 else None
 
 
 def _places(stack: Stack) -> list[Place]:

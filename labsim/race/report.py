@@ -32,13 +32,19 @@ class RacingAccess:
     source: str  # the line of the access
     locks: list[str]  # held by the thread
     started_at: Place | None  # where the program started the thread
+    caller: Place | None = None  # the call that should hold the lock, if the access is in a helper
 
     @property
     def place(self) -> Place:
         return self.stack[0]
 
+    @property
+    def place_for_lock(self) -> Place:
+        return self.caller or self.place
+
     def __str__(self) -> str:
-        return f"{'write' if self.is_write else 'read'} in {self.place.function}, line {self.place.line}"
+        text = f"{'write' if self.is_write else 'read'} in {self.place.function}, line {self.place.line}"
+        return f"{text}, called by {self.caller.function}, line {self.caller.line}" if self.caller else text
 
 
 @dataclass(frozen=True)
@@ -68,7 +74,7 @@ class Race:
         """The file and line of each access without a lock. If both have one, the locks differ: return both lines."""
         accesses = [self.first, self.second]
         suspects = [access for access in accesses if not access.locks] or accesses
-        return {(access.place.file, access.place.line) for access in suspects}
+        return {(access.place_for_lock.file, access.place_for_lock.line) for access in suspects}
 
     def __str__(self) -> str:
         lines = [f"DATA RACE on {self.variable}{f' of {self.owner}' if self.owner else ''}"]
@@ -96,7 +102,10 @@ class Race:
         unlocked = [access for access in (self.first, self.second) if not access.locks]
         if any(".Call(" in access.source for access in unlocked):
             return "Call uses its arguments and its reply without your lock. Do not share them: copy what you send."
-        if len(unlocked) == 1:
+        if len(unlocked) == 1 and (caller := unlocked[0].caller):
+            callee = unlocked[0].stack[unlocked[0].stack.index(caller) - 1]
+            advice = f"{caller.function} calls {callee.function} without the lock: take it in {caller.function}."
+        elif len(unlocked) == 1:
             advice = f"Take the lock for the access in {unlocked[0].place.function}, too."
         elif unlocked:
             advice = "Let both threads hold the same lock."

@@ -278,7 +278,8 @@ def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     lab.variant(
         """
     def GetState(self):
-        return self.currentTerm, self.leads
+        leads = self.leads
+        return self.currentTerm, leads
 
     @property
     def leads(self):
@@ -307,12 +308,12 @@ def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
         or "  read by MainThread, holding no lock:" in race
     )
     assert (
-        "    raft.py:15 in Raft.leads\n      return self.role == LEADER\n    called at raft.py:11 in Raft.GetState"
+        "    raft.py:16 in Raft.leads\n      return self.role == LEADER\n    called at raft.py:11 in Raft.GetState"
         in race
     )
     assert "holding mu:" in race
     assert "was started at" in race
-    assert "Take the lock for the access in Raft.leads, too." in race
+    assert "Raft.GetState calls Raft.leads without the lock: take it in Raft.GetState." in race
 
 
 @pytest.mark.parametrize("call_writes", [False, True])
