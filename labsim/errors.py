@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import FrameType
+
 Place = tuple[str, int, str]  # file, line and function
 
 SelfDeadlock = tuple[str, str, Place, Place]
@@ -27,6 +29,7 @@ class Stuck(SimulationError):
     """A call has taken longer than the world's `patience` allows."""
 
     function = ""  # the name of the callee
+    call: FrameType  # of the callee
     ident = 0  # of the calling thread
 
 

@@ -26,7 +26,7 @@ import traceback
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain
-from types import FrameType, MemberDescriptorType, TracebackType
+from types import FrameType, FunctionType, MemberDescriptorType, TracebackType
 from typing import Any, Protocol
 
 from labrpc.harness.frames import copy_frames
@@ -104,7 +104,8 @@ class Stacks:
         """The innermost line of the program, or of the library function that the thread runs; None if it has ended."""
         frames = self._frames[thread]
         library = (f for f in reversed(frames) if _is_visible(f) and f.f_code.co_filename != threading.__file__)
-        return _place(next(chain(filter(is_of_program, frames), library, frames))) if frames else None
+        own = map(_outside_decorator, filter(is_of_program, frames))
+        return _place(next(chain(own, library, frames))) if frames else None
 
     def name(self, thread: Thread) -> str:
         """The thread's name; or its server and function, if Python has named the thread."""
@@ -113,7 +114,7 @@ class Stacks:
         for frame in reversed(self._frames.get(thread, [])):
             server = _server(frame.f_locals.get("self")) if is_of_program(frame) else ""
             if server:
-                return f"{server} {frame.f_code.co_name}"
+                return f"{server} {function_of(frame).rpartition('.')[2]}"
         return thread.name
 
     def is_idle(self, thread: Thread) -> bool:
@@ -171,7 +172,7 @@ class Stacks:
             callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)
             if holding is not None:
-                yield self.name(thread), _name_of_lock(at, path), _place(at), _place(holding)
+                yield self.name(thread), _name_of_lock(at, path), _place(_outside_decorator(at)), _place(holding)
 
     def _lock_at_line(self, thread: Thread) -> tuple[FrameType, str, Any] | None:
         """The lock that the thread's current line takes: the frame, the lock as the source writes it, and the lock."""
@@ -273,7 +274,26 @@ def _frames_from(frame: FrameType | None) -> list[FrameType]:
 
 
 def _place(frame: FrameType) -> Place:
-    return Place(frame.f_code.co_qualname, frame.f_code.co_filename, frame.f_lineno)
+    return Place(function_of(frame), frame.f_code.co_filename, frame.f_lineno)
+
+
+def function_of(frame: FrameType) -> str:
+    """The qualified name of a frame's function. The wrapper of a decorator has the name of the decorated method."""
+    return _decorated_in(frame) or frame.f_code.co_qualname
+
+
+def _decorated_in(frame: FrameType) -> str:
+    """The name of the method that a nested function has from the function around it, or ""."""
+    values = (frame.f_locals.get(name) for name in frame.f_code.co_freevars)
+    names = (value.__qualname__ for value in values if type(value) is FunctionType)
+    return next((name for name in names if "." in name and "<locals>" not in name), "")
+
+
+def _outside_decorator(frame: FrameType) -> FrameType:
+    """The program's call of a decorated method for a frame of its wrapper, whose lines all such methods share."""
+    while _decorated_in(frame) and frame.f_back is not None and is_of_program(frame.f_back):
+        frame = frame.f_back
+    return frame
 
 
 def _held_in(frame: FrameType) -> Iterator[tuple[str, Any]]:

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from labrpc.harness.config import TIME_LIMIT, Config
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
-from labrpc.harness.threads import ThreadFacts
+from labrpc.harness.threads import ThreadFacts, function_of
 from labrun import HOME, LAB
 from labrun.labs.record import EntryPoint
 from labrun.record import cause_of
@@ -207,7 +207,8 @@ class VirtualTrial(WorldTrial):
         except Stuck as e:
             if self.trial is not None and self.trial.failure is not None:
                 raise self.trial.failure from self.trial.failure.__cause__
-            raise hanging_call(e.function, describe_hang(e.ident, self._threads)) from None
+            function = function_of(e.call).rpartition(".")[2]
+            raise hanging_call(function, describe_hang(e.ident, self._threads)) from None
         finally:
             self.events, self._length = world.trace or [], Length(world.now(), world.events)
             self.findings.locked_call = calls.found

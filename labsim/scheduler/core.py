@@ -576,7 +576,7 @@ class Scheduler:
             if call is not None:
                 limit = f"{patience.seconds:g} s of virtual time"
                 stuck = Stuck(f"{call.f_code.co_qualname} has not returned for {limit}. The threads:")
-                stuck.function, stuck.ident = call.f_code.co_name, thread.number
+                stuck.function, stuck.call, stuck.ident = call.f_code.co_name, call, thread.number
                 self._fail_with_threads(stuck)
 
     def _leave(self, blocking: bool = False) -> None:
