@@ -8,6 +8,7 @@ its own.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
@@ -89,6 +90,12 @@ def named_servers(servers: Iterable[int]) -> str:
     """Name servers in a sentence: "server 0", or "servers 0, 1 and 2"."""
     in_order = sorted(servers)
     return f"{'server' if len(in_order) == 1 else 'servers'} {joined(in_order)}"
+
+
+def servers_named_in(text: str) -> list[int]:
+    """Return the servers that a sentence names, in its order. This is the inverse of `named_servers`."""
+    lists = re.findall(r"\bserver[ =]\d+|\bservers (?:\d+, )*\d+ and \d+", text)
+    return [int(number) for names in lists for number in re.findall(r"\d+", names)]
 
 
 def shown_seeds(seeds: Iterable[int]) -> str:

@@ -39,20 +39,23 @@ def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fac
         by_callers += state.code.variables_read(line)
     names = [name for name in state.code.names_read(origin.stack[0]) if name in variables and name != "self"]
     local = _describe([(name, variables[name]) for name in names])
-    yield Fact.at(origin, owner, f"raised the exception{', with ' if local else ''}{local}")
+    text = f"raised the exception{', with ' if local else ''}{local}"
+    yield Fact(origin.time, owner, text, origin.stack, callers=len(origin.stack))  # helpers may lie before the mistake
     if fields := _describe_fields(state, raised, [*used, *by_callers]):
         yield Fact(origin.time, owner, f"had {fields}")
     if request := _request(state, raised):
         yield Fact(origin.time, owner, f"had the request {request}")
     if owner is None:
         return
-    own, others = (state.changes_before(owner, of, raised.changes) for of in (used, by_callers))
-    changes = [*own, *sorted(others, key=lambda change: -change.time)]
+    decision = state.decision_before(owner, origin, raised.changes)
+    by_condition = state.code.variables_read(decision.line) if decision else []
+    changes = state.changes_before(owner, [*used, *by_callers, *by_condition], raised.changes)
+    changes.sort(key=lambda change: -change.time)
     changes = sorted((c for c in changes if not is_opaque(c.new) and c.field != "me"), key=is_constant)
     if error.startswith("AttributeError"):
         yield from _missing_fields(state, owner, raised, used)
     yield from state.facts(changes[:2])
-    if decision := state.decision_before(owner, origin, raised.changes):
+    if decision:
         yield state.decided(decision)
     yield from state.facts(change for change in changes[2:] if not is_constant(change))
 
@@ -91,8 +94,9 @@ def _describe(variables: Sequence[tuple[str, Value]]) -> str:
 
 def _request(state: StateIndex[Any], raised: Raise) -> str:
     """Describe the request that the thread handles or has sent: its class ends in Args, or it has a reply beside it."""
-    for variables in reversed(raised.variables):
-        objects = [value for value in variables.values() if isinstance(value, Object)]
+    for line, variables in reversed(list(zip(raised.origin.stack, raised.variables, strict=True))):
+        outdated = state.code.names_assigned(line)  # these are from an earlier round of a loop
+        objects = [value for name, value in variables.items() if name not in outdated and isinstance(value, Object)]
         has_reply = any("reply" in value.cls.lower() or "response" in value.cls.lower() for value in objects[1:])
         for value in objects:
             if has_reply or value.cls.endswith(("Args", "Request")):

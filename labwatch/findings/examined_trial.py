@@ -6,9 +6,11 @@ A lab derives its own model from ExaminedTrial, and overrides the methods that d
 from __future__ import annotations
 
 import functools
+import math
 from collections.abc import Hashable, Iterator
 from typing import Any
 
+from labrpc.harness.wording import servers_named_in
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact
@@ -23,8 +25,14 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
 
     def examine(self, evidence: Evidence) -> None:
         self.evidence = evidence
+        self.named_servers: list[int] = []  # in the causes so far; see labwatch.findings.present
         if evidence.error is not None:
             self.errors.insert(0, evidence.error.text)
+
+    def rank_of(self, server: int) -> float:
+        """Return a sort key for choosing whose facts to show. The servers that the messages name come first."""
+        named = [*self.named_servers, *servers_named_in(self.evidence.error.text if self.evidence.error else "")]
+        return named.index(server) if server in named else math.inf
 
     @property
     def source(self) -> Source:

@@ -23,13 +23,14 @@ class Fact:
     stack: Sequence[Line] = ()
     position: float = math.inf  # among the recorded changes, which orders facts of the same time
     heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
+    callers: int = 1  # that are named
 
     @classmethod
     def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
         return cls(origin.time, owner, text, origin.stack)
 
     def __str__(self) -> str:
-        parts = f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack)
+        parts = f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack, self.callers)
         line = "  ".join(filter(None, parts))
         return f"{self.heading}: {line}" if self.heading else line
 
@@ -44,15 +45,13 @@ def describe_change(change: Change) -> str:
     return text
 
 
-def describe_place(stack: Sequence[Line]) -> str:
-    """Name the line and its caller, because a correct helper may have been called by mistake."""
+def describe_place(stack: Sequence[Line], callers: int = 1) -> str:
+    """Name the line and its callers, because a correct helper may have been called by mistake."""
     lines = [line for line in stack if not line.function.startswith("<")] or stack  # such as <listcomp>
     if not lines:
         return ""
-    place = f"in {lines[0].function} ({lines[0]})"
-    if len(lines) > 1 and lines[0].function != "__init__":
-        place += f" from {lines[1].function} ({lines[1]})"
-    return place
+    named = lines[:1] if lines[0].function == "__init__" else lines[: 1 + callers]
+    return "in " + " from ".join(f"{line.function} ({line})" for line in named)
 
 
 def as_lines(facts: Iterable[Fact]) -> list[str]:

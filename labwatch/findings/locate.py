@@ -10,15 +10,17 @@ from itertools import islice
 from typing import Any, NamedTuple
 
 from labwatch import journal as j
+from labwatch.findings.builders import request_built
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.senders import busiest_senders
-from labwatch.findings.state_index import StateIndex, is_constant, quote_request
+from labwatch.findings.state_index import StateIndex, is_constant, quote_request, request_fields
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
 from labwatch.state.recording import Change, Owner
+from labwatch.state.values import Object
 from labwatch.trial_model import Call
 
 MAX_LIKELY_FIELDS = 2
@@ -79,7 +81,7 @@ def _changes_behind(
     """Show how the fields came to have their values in the last action, and then which ones they had in the first."""
     first, context, last = actions[0], actions[1:-1], actions[-1]
     main, others = fields[:1], fields[1:]
-    yield from _describe(trial, state, last)
+    yield from _describe(trial, state, last, fields[0] if fields else ())
     for action in context:
         yield from _describe(trial, state, action)
         if action.handled:
@@ -102,13 +104,23 @@ def _changes_behind(
     yield from state.facts(c for c in state.last_changes(first.owner, others, first.time) if not is_constant(c))
 
 
-def _describe(trial: AnyTrial, state: StateIndex[Any], action: Action) -> Iterator[Fact]:
-    if isinstance(action.event, j.Saved):
+def _describe(trial: AnyTrial, state: StateIndex[Any], action: Action, field: Variable = ()) -> Iterator[Fact]:
+    if isinstance(action.event, j.Sent) and _is_computed_from(state, action.event, field):
+        yield from request_built(state, action.event, field)
+    elif isinstance(action.event, j.Saved):
         yield from state.save(
             action.event, f"saved {action.event.state} bytes, and a snapshot of {action.event.snapshot}"
         )
     else:
         yield from trial.action(action.event)
+
+
+def _is_computed_from(state: StateIndex[Any], sent: j.Sent, field: Variable) -> bool:
+    """Whether a request may be wrong although a field is right: the request has no plain copy of the field."""
+    value = state.value(state.owner_of(sent), field, state.position_at(sent.time))
+    if type(value) is int:
+        return value not in request_fields(sent).values()
+    return isinstance(value, tuple | dict | Object)
 
 
 def _work_of_handler(state: StateIndex[Any], call: Call, field: str) -> Iterator[Fact]:

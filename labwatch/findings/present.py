@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import TypeVar
 
+from labrpc.harness.wording import servers_named_in
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, no_cause, no_facts
 from labwatch.findings.fact import first_facts, in_order_of_time
@@ -63,6 +64,7 @@ def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> 
             finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
             if finding is not None:
                 yield finding
+                trial.named_servers += servers_named_in(finding.observation)
                 explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
 
 

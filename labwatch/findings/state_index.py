@@ -7,7 +7,7 @@ import math
 import re
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Generic
@@ -16,6 +16,7 @@ from labrpc.harness.wording import counted
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact, describe_change, describe_place
+from labwatch.findings.obstacles import Obstacle, Obstacles
 from labwatch.messages import decoded, sent_fields
 from labwatch.source.code import Code, Variable
 from labwatch.source.lines import Line
@@ -26,9 +27,6 @@ from labwatch.trial_model import Call, CallType, TrialModel
 MAX_STEP = 0.005  # s between two changes of a Step without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
-MAX_CALLERS = 3  # calls in a row that are followed to find the condition which keeps a thread from a line
-
-Decisions = Mapping[tuple[str, int], list[Decision]]  # by file and line
 
 
 @dataclass(eq=False)
@@ -73,17 +71,18 @@ class StateIndex(Generic[CallType]):
         for decision in recording.decisions:
             self.decisions[decision.owner].append(decision)
 
-        self._handler_ends: dict[int, int] = {}  # by Call: the number of the event
         self._rpc_events: dict[int, list[j.OfCall]] = defaultdict(list)  # by thread
         for number, origin in recording.origins.items():
             if isinstance(event := self.events.get(number), j.OfCall):
                 self._rpc_events[origin.ident].append(event)
-                if isinstance(event, j.Ended):
-                    self._handler_ends[event.call] = number
 
     @functools.cached_property
     def code(self) -> Code:
         return Code(self.source, self._changed)
+
+    @functools.cached_property
+    def _obstacles(self) -> Obstacles:
+        return Obstacles(self.source, self.code, self.recording.decisions)
 
     @functools.cached_property
     def _changed(self) -> dict[Variable, None]:
@@ -205,6 +204,20 @@ class StateIndex(Generic[CallType]):
             text += f"; the thread was started {describe_place(start.stack)}"
         return Fact.at(origin, owner, text)
 
+    def answer(self, event: j.OfServer, function: str) -> Iterator[Fact]:
+        """How a function has answered the harness just before an event: the `return`, and the condition before it."""
+        owner, position = self.owner_of(event), self.position_at(event.time)
+        recent = (d for d in self.decisions[owner] if event.time - MAX_STEP <= d.time and d.event < event.number)
+        last = {decision.line[:2]: decision for decision in recent}
+        for line in self.code.returns(function):
+            guards = [(last[at[:2]], needed) for at, needed in self.code.guards(line) if at[:2] in last]
+            if all(decision.outcome == needed for decision, needed in guards):
+                values = ", ".join(self.describe_values(owner, self.code.variables_read(line), position)[:MAX_VALUES])
+                yield Fact(event.time, owner, f"returned, with {values}" if values else "returned", (line,))
+                if guards:
+                    yield self.decided(guards[-1][0])
+                return
+
     def last_save(self, owner: Owner, until: float) -> j.Saved | None:
         saves = reversed(self.trial.servers[owner.server].saves)
         return next((e for e in saves if e.incarnation == owner.incarnation and e.time <= until), None)
@@ -258,12 +271,12 @@ class StateIndex(Generic[CallType]):
 
     def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
         """The decisions that have just let a thread get to its line, or to one of the callers; the last one first."""
-        guards = {at[:2] for line in origin.stack for at, _ in self.code.guards(line)}
+        guards = {(at[:2], needed) for line in origin.stack for at, needed in self.code.guards(line)}
         decisions = self.decisions[owner]
         first = bisect_right(decisions, origin.time - MAX_STEP, key=lambda decision: decision.time)
         last = bisect_right(decisions, position, key=lambda decision: decision.changes)
         own = (d for d in reversed(decisions[first:last]) if d.ident == origin.ident and d.time <= origin.time)
-        return [decision for decision in own if decision.line[:2] in guards]
+        return [decision for decision in own if (decision.line[:2], decision.outcome) in guards]
 
     def decision_in_helper(self, owner: Owner, line: Line, time: float) -> Decision | None:
         """The last decision in the functions that a line has called at a time, if its condition reads fields."""
@@ -276,9 +289,11 @@ class StateIndex(Generic[CallType]):
         """The decision that kept a handler from the lines that accept a request, or else its last one."""
         decisions = self.decisions_in_handler(call)
         accepting = self.accepting_lines(call) if has_refused else []
-        blocking = self._obstacle(accepting, {decision.line[:2]: [decision] for decision in decisions}, 0)
-        leaving = [decision for decision in decisions if decision.outcome and self.code.leaves(decision.line)]
-        return next(reversed(leaving or blocking or decisions), None)
+        obstacle = self._obstacles.find(accepting, {d.line[:2]: d for d in decisions}.values(), max_callers=0)
+        blocking = obstacle.decisions if obstacle else []
+        leaving = [d for d in decisions if d.outcome and self.code.leaves(d.line)]
+        own = [decision for decision in decisions if decision.line.function == call.sent.method_name]
+        return next(reversed(leaving or blocking or own or decisions), None)
 
     def accepting_lines(self, call: Call) -> list[Line]:
         """The lines that set the first flag in the reply to a request, which usually says whether it was accepted."""
@@ -293,81 +308,98 @@ class StateIndex(Generic[CallType]):
             yield from islice(self.with_inputs(decision, f"got {quote_request(handled)}; " if handled else ""), 2)
 
     def changes_in_handler(self, call: Call) -> list[Change]:
-        return [change for step in self.steps if step.handling is call for change in step.changes]
+        """The changes of a request's handler, also those that the handler has left to another thread."""
+        own = [change for step in self.steps if step.handling is call for change in step.changes]
+        if own or call.began is None or not (delegates := self._delegates(call)):
+            return own
+        during = (c for c in self.changes[self.owner_of(call.began)] if _is_during(call, c.origin.event))
+        return [change for change in during if change.origin.stack and change.origin.stack[0].function in delegates]
 
     def decisions_in_handler(self, call: Call) -> list[Decision]:
+        """The decisions of a request's handler, or those of the thread to which the handler has left its work."""
         origin = self.recording.origins.get(call.began.number) if call.began else None
         if call.began is None or origin is None:
             return []
-        first, last = call.began.number, self._handler_ends.get(call.sent.call, math.inf)
-        decisions = self.decisions[self.owner_of(call.began)]
-        return [d for d in decisions if d.ident == origin.ident and first <= d.event < last]
+        during = [d for d in self.decisions[self.owner_of(call.began)] if _is_during(call, d.event)]
+        delegates = self._delegates(call)
+        delegated = [d for d in during if d.ident != origin.ident and d.line.function in delegates]
+        return delegated or [decision for decision in during if decision.ident == origin.ident]
+
+    def _delegates(self, call: Call) -> set[str]:
+        """The functions that do a handler's work in another thread; none if they may have served another request."""
+        handler = call.sent.to, call.sent.method_name
+        rivals = (c for c in self.trial.calls.values() if c is not call and (c.sent.to, c.sent.method_name) == handler)
+        delegates = self.code.delegates(call.sent.method_name)
+        return set() if delegates and any(_overlap(call, rival) for rival in rivals) else delegates
 
     def stalled(self, owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf) -> Iterator[Fact]:
         """The condition that has kept an owner from some lines between two times, and the changes behind it."""
-        recent: dict[tuple[str, int], list[Decision]] = defaultdict(list)
-        for decision in self.decisions[owner]:
-            if since <= decision.time <= min(until, self.end):
-                recent[decision.line[:2]].append(decision)
-        if decisions := self._obstacle(lines, recent, MAX_CALLERS):
-            first, last = decisions[0], decisions[-1]
-            each_time = f" each time since {first.time:.3f} s" if first.time < last.time - 0.001 else ""
-            yield from self.with_inputs(last, after=each_time)
+        if obstacle := self._obstacle_between(owner, lines, since, until):
+            yield from self._describe_obstacle(obstacle)
+
+    def _obstacle_between(self, owner: Owner, lines: Iterable[Line], since: float, until: float) -> Obstacle | None:
+        tested = (decision for decision in self.decisions[owner] if decision.time <= min(until, self.end))
+        maker = self.changes[owner][0].origin.ident if self.changes[owner] else None  # restores the state only once
+        return self._obstacles.find(lines, (d for d in tested if d.time >= since or d.ident != maker), since)
+
+    def _describe_obstacle(self, obstacle: Obstacle) -> Iterator[Fact]:
+        first, last = obstacle.decisions[0], obstacle.decisions[-1]
+        each_time = f" each time since {first.time:.3f} s" if first.time < last.time - 0.001 else ""
+        return self.with_inputs(last, after=each_time)
 
     def stopped(self, owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
         """The condition whose last outcome keeps an owner from some lines, however long ago a thread has tested it."""
-        last = {decision.line[:2]: [decision] for decision in self.decisions[owner] if decision.time <= self.end}
+        last = {decision.line[:2]: decision for decision in self.decisions[owner] if decision.time <= self.end}
         before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
         helpers = {helper for line in before for helper in self.code.helpers(line)}
-        by_time = sorted((decision for (decision,) in last.values()), key=lambda decision: decision.time)
+        by_time = sorted(last.values(), key=lambda decision: decision.time)
         in_helpers = [d for d in by_time if self.source.outside_lambda(d.line).function in helpers]
-        decision = next(iter(self._obstacle(lines, last, MAX_CALLERS)), None)
+        obstacle = self._obstacles.find(lines, by_time)
+        decision = obstacle.decisions[0] if obstacle else None
         if decision is None and in_helpers and self.code.is_wait(in_helpers[-1].line) and not in_helpers[-1].outcome:
             decision = in_helpers[-1]
         if decision:
             yield from self.with_inputs(decision, after=" when it was last tested")
-
-    def _obstacle(self, lines: Iterable[Line], recent: Decisions, depth: int) -> list[Decision]:
-        """The decisions of the last condition that never let a thread get to one of the lines, or to its function."""
-        found, unreached = [], set()
-        for line in lines:
-            met = [(recent[at[:2]], needed) for at, needed in self.code.guards(line) if at[:2] in recent]
-            blocking = (decisions for decisions, needed in met if all(d.outcome != needed for d in decisions))
-            if first := next(blocking, None):
-                found.append(first)
-            if not met and line.function != "__init__":
-                unreached.add(line.function)
-        callers = [line for function in sorted(unreached) for line in self.source.uses(function)]
-        if not found and callers and depth:
-            return self._obstacle(callers, recent, depth - 1)
-        return max(found, key=lambda decisions: decisions[-1].time, default=[])
 
     def unchanged(self, owner: Owner, variable: Variable, since: float, until: float = math.inf) -> Iterator[Fact]:
         """Why a variable has not changed between two times: a line assigned the old value, or no such line ran."""
         writers = self.code.writers(variable) if variable else []
         writes = (self.recording.idle_writes.get((owner, line.file, line.number)) for line in writers)
         time, line = max(filter(None, writes), default=(-1.0, None))
+        obstacle = self._obstacle_between(owner, writers, since, until)
         if line is not None and since <= time <= until:
             values = self.describe_values(owner, [variable], self.position_at(time))
             yield Fact(time, owner, f"kept {values[0] if values else '.'.join(variable)} as it was", (line,))
             if decision := self.decision_in_helper(owner, line, time):
                 yield self.decided(decision)
-        else:
-            yield from self.stalled(owner, writers, since, until)
+            if obstacle and obstacle.is_permanent:
+                yield next(self._describe_obstacle(obstacle))
+        elif obstacle:
+            yield from self._describe_obstacle(obstacle)
 
 
 def quote_request(call: Call) -> str:
-    """Quote the numbers and lists of a request, as in "Copy(Version=3, Keys: 2 items) of server 1"."""
-    request = call.sent.request
-    args = decoded(request.args, request.args_type)
+    """Quote the numbers and sizes in a request, as in "Copy(Version=3, Keys: 2 items) of server 1"."""
+    return f"{quote_sent(call.sent)} of server {call.sent.server}"
+
+
+def quote_sent(sent: j.Sent) -> str:
     shown = []
-    for name in (f.name for f in sent_fields(request.args_type)):
-        value = args.get(name) if isinstance(args, dict) else None
+    for name, value in request_fields(sent).items():
         if type(value) is int:
             shown.append(f"{name}={value}")
         elif type(value) is list and value:
             shown.append(f"{name}: {counted(len(value), 'item')}")
-    return f"{call.sent.method_name}({', '.join(shown)}) of server {call.sent.server}"
+        elif type(value) is bytes:
+            shown.append(f"{name}: {counted(len(value), 'byte')}")
+    return f"{sent.method_name}({', '.join(shown)})"
+
+
+def request_fields(sent: j.Sent) -> dict[str, Any]:
+    """Return the fields of a request, in the order of its class."""
+    request = sent.request
+    args = decoded(request.args, request.args_type)
+    return {f.name: args.get(f.name) for f in sent_fields(request.args_type)} if isinstance(args, dict) else {}
 
 
 def is_opaque(value: Value) -> bool:
@@ -387,3 +419,15 @@ def _attributes_in_a_row(value: Value, variable: Variable) -> int:
     if not variable or not isinstance(value, Object):
         return 0
     return 1 + _attributes_in_a_row(value.fields.get(variable[0], ABSENT), variable[1:])
+
+
+def _is_during(call: Call, event: int) -> bool:
+    """Whether the handler of a request ran right after the event with a number."""
+    return call.began is not None and call.began.number <= event < (call.ended.number if call.ended else math.inf)
+
+
+def _overlap(one: Call, other: Call) -> bool:
+    """Whether the handlers of two requests ran at the same time, in the same instance of a server."""
+    if one.began is None or other.began is None or one.began.incarnation != other.began.incarnation:
+        return False
+    return _is_during(one, other.began.number) or _is_during(other, one.began.number)

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from labrpc.harness.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
-from labwatch.source.index import Source
+from labwatch.source.index import N, Source
 from labwatch.source.lines import Line
 
 Variable = tuple[str, ...]
@@ -80,7 +80,7 @@ class Code:
         if statement is None:
             return {}
         end = statement.end_lineno if isinstance(statement, ast.While) else None
-        names = (node for node in _nodes_in_head(statement) if isinstance(node, ast.Name))
+        names = (n for n in _nodes_in_head(statement) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Load))
         values = ((name.id, value) for name in names for value in self._assigned_values(name, end))
         return {name: self._lines[value] for name, value in sorted(values, key=lambda pair: pair[1].lineno)}
 
@@ -99,6 +99,25 @@ class Code:
         """The functions of the solution that a line calls."""
         called = {name_of(node.func) for node in _nodes_in_head(self._statement(line)) if isinstance(node, ast.Call)}
         return set(filter(self._source.piece_of(line).functions, called))
+
+    def delegates(self, function: str) -> set[str]:
+        """The functions that a function passes on without calling them, as to an event loop, with their helpers."""
+        arguments = (argument for call, _ in self._executed_in(function, ast.Call) for argument in call.args)
+        passed = (node for argument in arguments for node in getattr(argument, "elts", [argument]))
+        found = [name for name in map(name_of, passed) if self._source.functions(name)]
+        for name in found:  # which grows meanwhile
+            helpers = {helper for _, line in self._executed_in(name, ast.Call) for helper in self.helpers(line)}
+            found += helpers.difference(found)
+        return set(found)
+
+    def returns(self, function: str) -> list[Line]:
+        """The `return`s of a function that have run. Those of a function to which it passes its work come first."""
+        passed = {name for name in self.delegates(function) if not self._source.calls_of(name)}
+        return [line for name in (*sorted(passed), function) for _, line in self._executed_in(name, ast.Return)]
+
+    def _executed_in(self, function: str, cls: type[N]) -> list[tuple[N, Line]]:
+        heads = self._source.functions(function)
+        return [found for node, _ in heads for found in self._source.executed(cls, inside=node)]
 
     def is_wait(self, line: Line) -> bool:
         """Whether a line calls `wait_for` with a lambda."""
@@ -150,6 +169,11 @@ class Code:
         """The local variables that a line reads."""
         nodes = _nodes_in_head(self._statement(line))
         return list(dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)))
+
+    def names_assigned(self, line: Line) -> set[str]:
+        """The local variables that a line assigns."""
+        nodes = _nodes_in_head(self._statement(line))
+        return {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
 
     def writers(self, variable: Variable, *, of_self: bool = False) -> list[Line]:
         """The lines that may change a field; with `of_self`, only those that reach it through `self`."""

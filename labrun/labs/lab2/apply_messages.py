@@ -18,6 +18,7 @@ class Put:
     origin: Origin
     index: Value  # CommandIndex, or SnapshotIndex
     is_snapshot: bool
+    message: Value
 
 
 def follow_channel(recorder: Recorder, owner: Owner, arguments: tuple[Any, ...]) -> None:
@@ -54,7 +55,6 @@ def _messages(recording: Recording, part: str) -> list[Put]:
         if owner.part == part:
             fields = message.fields if isinstance(message, Object) else {}
             is_snapshot = bool(fields.get("SnapshotValid"))
-            found.append(
-                Put(owner, origin, fields.get("SnapshotIndex" if is_snapshot else "CommandIndex"), is_snapshot)
-            )
+            index = fields.get("SnapshotIndex" if is_snapshot else "CommandIndex")
+            found.append(Put(owner, origin, index, is_snapshot, message))
     return found

@@ -19,7 +19,8 @@ def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
         ("GetState", trial.wrong_state, "(term, isLeader), an int and a bool"),
     ):
         if event is not None:
-            yield Finding(f"{name}{where(trial.source.head(name))} of server {event.server} did not return {expected}")
+            said = f"{name}{where(trial.source.head(name))} of server {event.server} did not return {expected}"
+            yield Finding(said, facts=list(trial.action(event)))
 
 
 @detects("wrong term from Start", DEFECT, explains=("Start on a follower",))
@@ -34,7 +35,8 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
             term = next((term for time, term, _ in reversed(terms) if time <= took.time), 0)
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
-                f"{time_of(took)}, but the server was in term {term}"
+                f"{time_of(took)}, but the server was in term {term}",
+                facts=list(trial.action(took)),
             )
 
 
@@ -74,7 +76,8 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
         if index == lowest and (index == 0 or (index > 1 and took.command in applied)):
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {server} returned index {index} at "
-                f"{time_of(took)}: the first command has index 1, as in the paper and on applyCh"
+                f"{time_of(took)}: the first command has index 1, as in the paper and on applyCh",
+                facts=list(trial.action(took)),
             )
 
 

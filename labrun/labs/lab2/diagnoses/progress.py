@@ -14,6 +14,7 @@ from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
+from labwatch.findings.builders import message_built, request_built
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request
@@ -44,7 +45,7 @@ class _LastPhase:
         self._since = max([0.0, state.end - LAST_PHASE, *(t for t in faults if t < state.end - SETTLING_TIME)])
         self._connected = {
             server: Owner("server", server, len(known.starts))
-            for server, known in sorted(servers.items())
+            for server, known in sorted(servers.items(), key=lambda pair: (trial.rank_of(pair[0]), pair[0]))
             if known.was_connected(self._since, state.end - SETTLING_TIME)
         }
         self._calls = [
@@ -75,7 +76,11 @@ class _LastPhase:
             claims.append(trial.accepted[-1])
         claims.sort(key=lambda claim: (claim.time, claim.server))
         leaders = [claim.server for claim in claims if claim.server in self._connected and claim.time >= self._since]
-        elections = (requests for requests in trial.elections.values() if requests[0] in votes)
+        elections = (
+            requests
+            for key, requests in trial.elections.items()
+            if requests[0] in votes or (key[0] in trial.named_servers and key not in trial.leaders)
+        )
         settled = self._state.end - SETTLING_TIME
         if leaders and len(self._connected) <= majority:
             for change in self._state.last_changes(self._connected[leaders[-1]], [self._variables["role"]]):
@@ -83,9 +88,11 @@ class _LastPhase:
         elif leaders:  # it sends nothing
             yield from self._sends_nothing(self._connected[leaders[-1]], "role")
         elif not votes:
-            yield from self._stuck(max(self._connected.values(), key=self._last_activity), "term", "timer", "role")
+            owner = max(self._connected.values(), key=self._last_activity)
+            yield from islice(self._state.stalled(owner, trial.places.call_sites("vote"), self._since), 2)
+            yield from self._stuck(owner, "term", "timer", "role")
         elif won := [r for r in elections if r[0].sent.time < settled and sum(bool(c.yes) for c in r) >= majority]:
-            yield from self._winner_does_not_lead(won[-1])
+            yield from self._winner_does_not_lead(min(reversed(won), key=lambda r: trial.rank_of(r[0].sent.server)))
         elif refused := [call for call in votes if call.yes is False]:
             best = max(refused, key=lambda c: (c.args.lastlogterm or 0, c.args.lastlogindex or 0, c.sent.time))
             yield from islice(self._refusal(best), 4)
@@ -111,7 +118,9 @@ class _LastPhase:
     def _new_election(self, votes: list[RaftCall]) -> Iterator[Fact]:
         """How the last election began, and when the candidate had last changed its timer and role."""
         state = self._state
-        candidate, time = state.owner_of(votes[-1].sent), votes[-1].sent.time
+        named = [call for call in self._trial.calls_of("vote") if call.sent.server in self._trial.named_servers[:1]]
+        request = (named or votes)[-1].sent
+        candidate, time = state.owner_of(request), request.time
         began = next(iter(state.last_changes(candidate, [self._variables["term"]], time)), None)
         if began is None:
             return
@@ -123,6 +132,9 @@ class _LastPhase:
             call, arrival = heard[-1]
             text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
             yield Fact(arrival.time, candidate, text)
+            timer, handled = self._variables["timer"], call.handled or arrival.time
+            if not state.between(candidate, [timer], arrival.time, handled):
+                yield from islice(state.unchanged(candidate, timer, arrival.time, handled), 1)
             leader = state.owner_of(call.sent)
             deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
             until = deposed[0].time - 0.001 if deposed else time
@@ -150,9 +162,9 @@ class _LastPhase:
                 yield from self._follower_lags(leader, follower, last if last.yes is False else answered[-1])
                 return
         if wanted and newest.commit < wanted:
-            yield from self._stuck(leader, "commit", "match", "log")
+            yield from self._not_committed(leader, wanted)
             return
-        for owner in (leader, *followers):
+        for owner in sorted((leader, *followers), key=lambda owner: trial.rank_of(owner.server)):
             known = trial.servers[owner.server]
             indices = [put.index for put in known.applied_in(owner.incarnation)] + [e.index for e in known.snapshots]
             if max(indices, default=0) < wanted:
@@ -160,25 +172,42 @@ class _LastPhase:
                 return
         if not any(took.time >= self._since for took in trial.accepted):
             yield from self._refused_start(leader)
+        else:  # no stage has stopped, so a result is wrong
+            yield from trial.action(trial.accepted[-1])
+            yield from self._last(leader, "log")
+            yield from self._last_put(leader)
 
     def _follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
         """The follower's last answer, and how the leader came to send what it sends."""
         state, next_index, log = self._state, self._variables["next"], self._variables["log"]
         steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
-        moves = [(c, s.answered) for s in steps for c in s.of(next_index) if _may_concern(c.path, follower.server)]
-        move, cause = moves.pop() if moves else (None, None)
+        moves = [c for step in steps for c in step.of(next_index) if _may_concern(c.path, follower.server)]
+        move = moves.pop() if moves else None
         if move:
             yield state.fact(move)
         if call.yes is not True:
-            yield from islice(self._refusal(call), 3)
-        is_progress = cause is not None and (cause.kind == "install" or (cause.yes and cause.entries))
-        if cause and is_progress and not any(concerns(change, log) for change in state.changes_in_handler(cause)):
-            yield from islice(self._refusal(cause), 1)  # the leader went on, though the follower stored nothing
+            yield from islice(self._refusal(call), 1)
+        link = (c for c in reversed(self._trial.calls.values()) if (c.term, c.sent.to) == (call.term, call.sent.to))
+        brought = next((c for c in link if c.delivered and (c.kind == "install" or (c.yes and c.entries))), None)
+        if brought and not any(concerns(change, log) for change in state.changes_in_handler(brought)):
+            yield from islice(self._refusal(brought), 1)  # the follower has answered, and stored nothing
         if move is None or move.time < self._since:
             yield from islice(state.unchanged(leader, next_index, self._since), 2)
+            yield from request_built(state, call.sent, log)
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 1, 3)
         if moves:
-            yield state.fact(moves[-1][0])
+            yield state.fact(moves[-1])
         yield from self._last(leader, "log", "match", "base")
+
+    def _not_committed(self, leader: Owner, wanted: int) -> Iterator[Fact]:
+        """The followers have an entry. Either the leader has not noted that in matchIndex, or it does not commit."""
+        state, match = self._state, self._variables["match"]
+        yield from islice(self._stuck(leader, "commit"), 2)
+        noted = [change.new for change in state.between(leader, [match], 0.0, state.end)]
+        if not any(type(index) is int and index >= wanted for index in noted):
+            yield from islice(state.unchanged(leader, match, self._since), 2)
+        yield from self._stuck(leader, "commit", "match", "log")
 
     def _not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
         state = self._state
@@ -187,12 +216,17 @@ class _LastPhase:
             yield from self._stuck(owner, "commit", "log")
             return
         yield from self._last(owner, "commit", "applied")
-        if put := next((put for put in reversed(puts_in(state.recording)) if put.owner == owner), None):
-            text = f"put its last message on applyCh, with index {value_text(put.index)}"
-            yield state.action(put.origin, owner, text)
+        yield from self._last_put(owner)
         since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
         puts = state.source.uses("put")
         yield from list(state.stalled(owner, puts, since)) or islice(state.stopped(owner, puts), 1)
+
+    def _last_put(self, owner: Owner) -> Iterator[Fact]:
+        state = self._state
+        if put := next((put for put in reversed(puts_in(state.recording)) if put.owner == owner), None):
+            text = f"put its last message on applyCh, with index {value_text(put.index)}"
+            yield state.action(put.origin, owner, text)
+            yield from message_built(state, owner, put.origin, put.message)
 
     def _refused_start(self, leader: Owner) -> Iterator[Fact]:
         decisions = [d for d in self._state.decisions[leader] if d.line.function == "Start" and d.time >= self._since]

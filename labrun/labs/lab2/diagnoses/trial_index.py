@@ -13,6 +13,7 @@ from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Name, Variables, find_variables
 from labrun.labs.lab2.variables.behaviour import observe
 from labwatch import journal as j
+from labwatch.findings.builders import message_built
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_trial import ExaminedTrial
 from labwatch.findings.fact import Fact
@@ -46,7 +47,9 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
         return self.places.setters(cast(Name, variable))
 
     def action(self, event: j.OfServer) -> Iterator[Fact]:
-        """Describe the `put` of a message that has come out of applyCh."""
+        """Describe an answer of Start or GetState, or the `put` of a message that has come out of applyCh."""
+        if self.state is not None and isinstance(event, j.Took | j.Said):
+            yield from self.state.answer(event, "Start" if isinstance(event, j.Took) else "GetState")
         if self.state is None or not isinstance(event, j.Applied | j.AppliedSnapshot):
             return
         is_snapshot = isinstance(event, j.AppliedSnapshot)
@@ -55,6 +58,7 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
         if put := next((put for put in earlier if (put.owner, put.index, put.is_snapshot) == message), None):
             what = f"a snapshot up to index {event.index}" if is_snapshot else f"entry {event.index}"
             yield self.state.action(put.origin, put.owner, f"thread {put.origin.thread!r} put {what} on applyCh")
+            yield from message_built(self.state, put.owner, put.origin, put.message)
 
     def round_of(self, call: RaftCall) -> Hashable:
         return super().round_of(call), call.term

@@ -17,7 +17,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects
-from labwatch.findings.state_index import StateIndex, is_constant
+from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Value, path_text, value_text
 
@@ -118,7 +118,10 @@ def _follow(state: State, service: ServiceIndex, operation: Operation, server: i
         if origin is not None:
             text = f"passed {short_repr(entry.took.command)} to Start, index {entry.index}"
             yield Fact(origin.time, owner, text, origin.stack, state.position_at(origin.time) - 0.75)
-        yield from islice(_execution(state, entry.took.server if server is None else server, entry.index, numbers), 3)
+        server = entry.took.server if server is None else server
+        yield from islice(_execution(state, server, entry.index, numbers), 3)
+        if len(entries) > 1:
+            yield from islice(_not_remembered(state, server, entries[0].index), 1)
         is_suspect = not is_regular or operation.kind == "Get"
         if origin is not None and is_suspect and (later := _later_decisions(state, owner, origin)):
             yield state.decided(later[-1])
@@ -156,19 +159,37 @@ def _numbers_in(call: ClerkCall) -> set[int]:
     return {value for value in fields_of(call.args).values() if type(value) is int}
 
 
+def _handling(state: State, server: int, index: int) -> tuple[list[Change], list[Decision]]:
+    """The changes and decisions of a service's thread, from its last receipt of an entry to the next message."""
+    receipts = [r for r in receipts_in(state.recording) if r.owner.server == server and r.origin.time <= state.end]
+    found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
+    if not found:
+        return [], []
+    receipt, *following = receipts[found[-1] :]
+    owner, origin, until = receipt.owner, receipt.origin, following[0].origin.time if following else math.inf
+    changes = [c for c in state.changes[owner] if c.origin.ident == origin.ident and origin.time <= c.time < until]
+    decisions = [d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until]
+    return changes, decisions
+
+
+def _not_remembered(state: State, server: int, index: int) -> Iterator[Fact]:
+    """If a service has executed an entry: why the fields that let the entry pass have remained as they were."""
+    changes, decisions = _handling(state, server, index)
+    store = next(filter(_is_store, changes), None)
+    if store is None or not decisions:
+        return
+    for guard in state.guards_passed(store.owner, store.origin, state.position[store]):
+        for variable in state.code.variables_read(guard.line):
+            if not any(concerns(change, variable) for change in changes):
+                yield from state.unchanged(store.owner, variable, decisions[0].time, decisions[-1].time)
+
+
 def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
     """Show how a service handled an entry: its decision whether to execute the entry, and the fields that it changed.
 
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
     """
-    receipts = [r for r in receipts_in(state.recording) if r.owner.server == server and r.origin.time <= state.end]
-    found = [n for n, receipt in enumerate(receipts) if receipt.index == index and not receipt.is_snapshot]
-    if not found:
-        return
-    receipt, *following = receipts[found[-1] :]
-    owner, origin, until = receipt.owner, receipt.origin, following[0].origin.time if following else math.inf
-    changes = [c for c in state.changes[owner] if c.origin.ident == origin.ident and origin.time <= c.time < until]
-    decisions = [d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until]
+    changes, decisions = _handling(state, server, index)
 
     # The lines that store strings under keys execute writes. Of their conditions, those that read a field matter most.
     stores = (c for c in state.recording.changes if c.owner.part == "service" and _is_store(c))
@@ -181,10 +202,13 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
     reading = [d for d in guarding if state.code.variables_read(d.line)]
     stored = [change for change in changes if _is_store(change)]
-    candidates = reversed(reading) if stored else iter(blocking or reversed(guarding))
+    if stored:
+        candidates: Iterator[Decision] = (d for d in reversed(reading) if d.changes <= state.position[stored[0]])
+    else:
+        candidates = iter(blocking or reversed(guarding))
     if decision := next(candidates, None):
         yield state.decided(decision, f"received entry {index}; ")
-        inputs = state.between(owner, state.code.variables_read(decision.line), 0.0, decision.time)
+        inputs = state.between(decision.owner, state.code.variables_read(decision.line), 0.0, decision.time)
         inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
         if of_client := [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)]:
             yield state.fact(of_client[-1])

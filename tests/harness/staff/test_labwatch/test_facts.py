@@ -213,6 +213,26 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestBasicAgree2B",
         r"had the request AppendEntriesArgs.*; AppendEntriesArgs is built in entriesSender ",
     ),
+    "a request without its last entry": (
+        "self.entriesFrom(prev + 1), self.commitIndex",
+        f"self.entriesFrom(prev + 1)[:-1], self.commitIndex{MARK}",
+        "TestBasicAgree2B",
+        r"built AppendEntries\(Term=1, .*PrevLogIndex=0, .*\) for server \d.*  in entriesSender ",
+    ),
+    "a case that forgets followers": (
+        "    def ticker(self) -> None:\n",
+        "    def ticker(self):\n        while not self.killed():\n            time.sleep(0.05)\n            match self.role:\n"
+        f"                case 'candidate' if time.monotonic() > self.electionDue:{MARK}\n"
+        "                    self.startElection()\n\n    def unused(self) -> None:\n",
+        "TestInitialElection2A",
+        r"`mode == 'candidate' and .*` was false each time since .*, with mode = 'follower'.*  in ticker \(@\)",
+    ),
+    "a wrong answer of GetState": (
+        "return self.currentTerm, self.role == LEADER",
+        f"return self.currentTerm, self.role != LEADER{MARK}",
+        "TestInitialElection2A",
+        r"returned, with .*mode = 'follower'.*  in GetState \(@\)",
+    ),
     "a field that does not exist yet": (
         "            self.role = LEADER\n",
         "            self.wins += 1\n            self.role = LEADER\n",
@@ -241,6 +261,68 @@ def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake:
     raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
     facts = explain_first_failure(raft, test).facts
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
+
+
+STYLE_MISTAKES = {  # a style of Raft, and then as in MISTAKES
+    "a handler in an event loop": (
+        "events.py",
+        "if prev > self.last() or (prev >= self.state.Base and self.term(prev) != args.PrevLogTerm):",
+        f"if prev >= self.last():{MARK}",
+        "TestBasicAgree2B",
+        r"refused AppendEntries.*`prev >= last\(\)` was true, with prev = 0, last\(\) = 0.* in onAppendEntries \(@\)",
+    ),
+    "a message that another thread puts": (
+        "events.py",
+        "Command=entry.Command, CommandIndex=i))",
+        f"Command=entry.Command, CommandIndex=1)){MARK}",
+        "TestBasicAgree2B",
+        r"built ApplyMsg\(.*CommandIndex=1\)  in commit \(@\)",
+    ),
+    "a condition that is no longer tested": (
+        "pool.py",
+        "if entry.Term == self.term and have >= self.majority:",
+        f"if entry.Term != self.term and have >= self.majority:{MARK}",
+        "TestBasicAgree2B",
+        r"was false.*, with entry.Term = 1, term = 1.* in advance \(@\)",
+    ),
+}
+
+
+@pytest.mark.parametrize("mistake", STYLE_MISTAKES)
+def test_facts_name_the_line_in_other_styles(tmp_path: Path, mistake: str) -> None:
+    style, old, new, test, fact = STYLE_MISTAKES[mistake]
+    raft = Path(shutil.copy(SOLUTIONS / "styles" / style, tmp_path / "myraft.py"))
+    number = edit(raft, old, new)
+    facts = "\n".join(explain_first_failure(raft, test).facts)
+    assert re.search(fact.replace("@", rf"myraft\.py:{number}"), facts), facts
+
+
+def test_facts_are_about_the_server_that_the_cause_names(raft: Path) -> None:
+    edit(raft, "if self.votes > len(self.peers) // 2:", "if self.votes > len(self.peers):")
+    found = explain_first_failure(raft, "TestInitialElection2A")
+    assert {fact.split("  ")[1] for fact in found.facts} == {re.match(r"server \d", found.causes[0])[0]}
+
+
+def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
+    helpers = "    def has(self, i):\n        return self.term(i)\n\n    def ticker("
+    edit(raft, "    def ticker(", helpers)
+    number = edit(
+        raft, "if i > self.lastIndex() or self.term(i) != entry.Term:", f"if self.has(i) != entry.Term:{MARK}"
+    )
+    facts = "\n".join(explain_first_failure(raft, "TestBasicAgree2B").facts)
+    assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
+
+
+def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Path) -> None:
+    decorator = "def locked(method):\n    def wrapper(self):\n        with self.mu:\n            return method(self)\n"
+    edit(raft, "class Raft:", f"{decorator}    return wrapper\n\n\nclass Raft:")
+    edit(raft, "    def GetState(", "    @locked\n    def GetState(self):\n        return 0, False\n\n    def unused(")
+    number = edit(raft, "        self.role = CANDIDATE\n", f"        self.GetState(){MARK}\n")
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", raft, "--sim", "--seed", "1")
+    result.stdout.fnmatch_lines(
+        ["*GetState has not returned*", f"*waits at myraft.py:{number}, in Raft.startElection*"]
+    )
+    assert "wrapper" not in result.stdout.str()
 
 
 @pytest.mark.parametrize(
@@ -288,6 +370,13 @@ def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str
             r"data\['\d'\] now contains 'x \d+ \d+ y' 2 times  in execute",
         ),
         (
+            "            self.done[op.Client] = op.Number\n",
+            "            self.tries = getattr(self, 'tries', 0) + 1\n"
+            f"            if self.tries != 3:{MARK}\n                self.done[op.Client] = op.Number\n",
+            "TestBasic3A",
+            r"(?s)`tries != 3` was false.* in execute \(@\).*`op.Number <= done.get\(op.Client, 0\)` was false",
+        ),
+        (
             "self.data = d.Decode(dict[str, str])",
             f"self.data = dict.fromkeys(d.Decode(dict[str, str]), ''){MARK}",
             "TestSnapshotRecover3B",
@@ -300,7 +389,7 @@ def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str
             r"service 1  done is the same object as done of service 0  in __init__ \(@\)",
         ),
     ],
-    ids=["a command without its value", "executed twice", "lost in a restart", "a shared table"],
+    ids=["a command without its value", "executed twice", "not remembered", "lost in a restart", "a shared table"],
 )
 def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
     for name in ("server.py", "client.py", "common.py"):

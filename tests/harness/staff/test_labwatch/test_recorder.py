@@ -197,7 +197,7 @@ def describe_decisions(program: Program) -> list[str]:
     ("body", "facts"),
     [
         ("part = self.parts[0]\nif part.next < len(self.log): pass", ["1: `part.next < len(log)` was false, with part.next = 2, len(log) = 1"]),
-        ("if self.term > 0 and self.log[5].term: pass", ["0: `term > 0 and log[5].term` was false, with term = 0, log = [Entry(term=0)]"]),
+        ("if self.term > 0 and self.log[5].term: pass", ["0: `term > 0 and log[5].term` was false, with term = 0"]),
         ("if (self.term, 1) < (self.log[0].term, 2): pass", ["0: `(term, 1) < (log[0].term, 2)` was true, with term = 0, log[0].term = 0"]),
         ("if self.role is Role.LEADER: pass", ["0: `role is Role.LEADER` was false, with role = Role.FOLLOWER"]),
         ("if any(part.next > 2 for part in self.parts): pass", ["0: `any((part.next > 2 for part in parts))` was false, with parts.next = [2]"]),

@@ -1,0 +1,51 @@
+"""The facts behind a wrong message: the line that built it, and the condition that led there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from labwatch import journal as j
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import StateIndex, quote_sent, request_fields
+from labwatch.source.code import Variable
+from labwatch.state.recording import Origin, Owner
+from labwatch.state.values import Object, Value
+
+
+def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iterator[Fact]:
+    """Describe how a request was built, with the local variables through which a field went into the request."""
+    owner = state.owner_of(sent)
+    origin = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
+    if origin is None:
+        return
+    text = f"built {quote_sent(sent)} for server {sent.to}"
+    for name, line in state.code.local_sources(origin.stack[0]).items():
+        if field and any(read[: len(field)] == field for read in state.code.variables_read(line)):
+            text += f"; {name} is at {line}"
+    yield Fact.at(origin, owner, text)
+    if decision := state.decision_before(owner, origin, state.position_at(origin.time)):
+        yield state.decided(decision)
+
+
+def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message: Value) -> Iterator[Fact]:
+    """Describe where an owner has built a message that it has passed on, unless one function did both."""
+    if not isinstance(message, Object):
+        return
+    built = _last_built(state, owner, passed.event + 1, message.cls, message.fields)
+    function_of = state.source.functions_at
+    if built and not (passed.line and function_of(passed.line) == function_of(built.stack[0])):
+        numbers = (f"{name}={value}" for name, value in message.fields.items() if type(value) is int and value)
+        yield Fact.at(built, owner, f"built {message.cls}({', '.join(numbers)})")
+
+
+def _last_built(
+    state: StateIndex[Any], owner: Owner, event: int, cls: str, fields: Mapping[str, Value]
+) -> Origin | None:
+    """Where an object with a message's class and numbers was last built before an event. A 0 may have changed since."""
+    for builder, origin, made in reversed(state.recording.built):
+        if builder == owner and origin.event < event and isinstance(made, Object) and made.cls == cls:
+            numbers = {name: value for name, value in made.fields.items() if type(value) is int and value}
+            if numbers.items() <= fields.items():
+                return origin
+    return None
