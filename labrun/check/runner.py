@@ -41,7 +41,7 @@ class Runner:
     graded: Collection[str]
     cores: int
     start: Callable[[Job], Process]
-    progress: Callable[[Part, float], None]  # gets the current part, and the seconds that are left
+    progress: Callable[[Part, str, float], None]  # gets the current part, its title, and the seconds that are left
     interruptions: Interruptions
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
@@ -61,12 +61,12 @@ class Runner:
         self._end = time.monotonic() + seconds
         try:
             self._repeat_findings()
-            fails_again = bool(self._failed)
-            self._inspect_parts()
-            if not fails_again:
+            if not self._failed:
+                self._inspect_parts(self._time_left() * INSPECTION_SHARE)
                 self._check_parts()
             if self._failed:
                 self._complete(min(self._failed, key=self.parts.index))
+                self._inspect_parts(self._time_left())
         except _Interrupted:
             pass
         finally:
@@ -90,22 +90,24 @@ class Runner:
         if jobs:
             self.results.to_repeat = []
 
-    def _inspect_parts(self) -> None:
-        """Look for wrong steps in all parts, before a failure ends the check. Then a student learns of them together.
+    def _inspect_parts(self, seconds: float) -> None:
+        """Give all parts their first inspections, so that a student learns of all wrong steps together.
 
         If all of a part's trials fail, the student has probably not written the later parts.
         """
-        until = time.monotonic() + self._time_left() * INSPECTION_SHARE
+        until = time.monotonic() + seconds
         for part in self.parts:
+            if time.monotonic() >= until:
+                return
             self._start(self.planner.repeated_inspection(part))
             while time.monotonic() < until:
                 self._start_first_trials(part, STEPS, part.tests)
                 if not self._processes:
                     break
-                self._wait(part)
+                self._wait(part, f"the steps of {part.title}")
             tally = self.results.tally(STEPS)
             trials = Counted.sum(tally.count(test, failures=["failure"]) for test in part.tests)
-            if time.monotonic() >= until or 0 < trials.failed == trials.known:
+            if 0 < trials.failed == trials.known:
                 return
 
     def _check_parts(self) -> None:
@@ -188,9 +190,9 @@ class Runner:
             self.planner.busy[job] = process.waiting
         return job is not None
 
-    def _wait(self, part: Part) -> None:
+    def _wait(self, part: Part, title: str = "") -> None:
         """Wait for a moment. Take the new outcomes, and remove the jobs that have ended or are overdue."""
-        self.progress(part, max(self._time_left(), 0))
+        self.progress(part, title or part.title, max(self._time_left(), 0))
         time.sleep(POLL)
         ended = [process for process in self._processes if process.has_ended()]
         if self.interruptions.signal_name or self.interruptions.has_file_changed():

@@ -82,14 +82,14 @@ class Screen:
         finding = self._finding(width, room - count_rows(notes, width))
         return [*top, *finding, *notes, *command]
 
-    def progress(self, part: Part) -> str:
+    def progress(self, part: Part, title: str) -> str:
         """Say what has run in a part so far."""
         if any(job.is_repetition for job in self.runner.planner.busy):
             return f"what failed in {part.title} before your change"
         cells = [f"{check.name} {self._cell(part, check)}" for check in self.runner.checks if self._trials(part, check)]
         if wrong_steps := _distinct(self.inspected, "proved"):
             cells.insert(0, counted(len(wrong_steps), "wrong step"))
-        return f"{part.title}: {', '.join(cells)}" if cells else part.title
+        return f"{title}: {', '.join(cells)}" if cells else title
 
     # --- the table ---
 

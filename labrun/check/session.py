@@ -52,7 +52,7 @@ class CheckSession:
         self._cores = getattr(config.option, "numprocesses", None) or usable_cores()
         self._addresses: dict[str, str] = {}  # of the selected tests, by their names
         self._screen: Screen | None = None
-        self._shown: tuple[Part | None, float] = None, 0.0  # the part and the time of the last progress
+        self._shown = "", 0.0  # the title and the time of the last progress
         config.option.dist, config.option.tx = "no", []
         if not self._selection and (HOME / MANIFEST).exists():
             config.option.markexpr = " or ".join(self._parts_of_handout())
@@ -148,20 +148,20 @@ class CheckSession:
 
     # --- output ---
 
-    def _progress(self, part: Part, seconds_left: float) -> None:
-        """Keep one line up to date in a terminal. In a pipe or a file, print a line for each part."""
+    def _progress(self, part: Part, title: str, seconds_left: float) -> None:
+        """Keep one line up to date in a terminal. In a pipe or a file, print a line for each title."""
         reporter, now = self._config.pluginmanager.getplugin("terminalreporter"), time.monotonic()
         if reporter is None or self._screen is None:
             return
-        shown_part, shown_at = self._shown
-        if not reporter.isatty and part != shown_part:
-            reporter.write_line(f"checking {part.title} ...")
+        shown_title, shown_at = self._shown
+        if not reporter.isatty and title != shown_title:
+            reporter.write_line(f"checking {title} ...")
             reporter.flush()
         elif reporter.isatty and now > shown_at + SECONDS_BETWEEN_LINES:
-            self._replace_line(f"checking {self._screen.progress(part)}; {seconds_left:.0f} s left")
+            self._replace_line(f"checking {self._screen.progress(part, title)}; {seconds_left:.0f} s left")
         else:
             return
-        self._shown = part, now
+        self._shown = title, now
 
     def _replace_line(self, line: str) -> None:
         reporter, width = self._config.pluginmanager.getplugin("terminalreporter"), terminal_width(self._config) - 1

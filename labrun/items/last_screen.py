@@ -34,7 +34,7 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     if len(message) > MIN_MESSAGE:  # the lab's own sentence may have line breaks, as in "wanted:\nx\n, got\ny"
         first, rest = text[: len(record.message)], text[len(record.message) :]
         message = [row for row in wrap(first.replace("\n", " ") + rest, width) if row.strip()]
-    news = [cause for cause in record.causes if not (record.cause == "paper" and cause.endswith(record.message))]
+    news = [text for cause in record.causes if (text := _without_message(cause, record))]
     all_causes = wrap("\n".join(news), width) if news else []
     for_facts = room - min(len(message), MIN_MESSAGE)
     if all_causes and for_facts >= 2 * MIN_CAUSES:
@@ -44,6 +44,12 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     causes = first_rows(all_causes, width, room - 1 - count_rows(message[:MIN_MESSAGE], width))
     room -= count_rows(causes, width) + bool(causes)
     return LastScreen(first_rows(message, width, room) or message[:1], facts, causes, causes == all_causes)
+
+
+def _without_message(cause: str, record: Record) -> str:
+    """Return a likely cause. If it repeats the broken rule that has failed the trial, return only its advice."""
+    _, repeated, advice = cause.partition(record.message) if record.cause == "paper" else ("", "", "")
+    return advice.lstrip(";: ") if repeated else cause
 
 
 def count_rows(lines: Sequence[str], width: int) -> int:

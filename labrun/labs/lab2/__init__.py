@@ -62,8 +62,8 @@ LAB = Lab(
     inspected_tests=(
         *("TestReElection2A", "TestManyElections2A"),
         *("TestFailNoAgree2B", "TestRejoin2B", "TestBackup2B"),
-        *("TestPersist12C", "TestFigure82C", "TestUnreliableAgree2C"),
-        *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D"),
+        *("TestPersist12C", "TestPersist22C", "TestUnreliableAgree2C"),
+        *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D", "TestSnapshotInit2D"),
     ),
     narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",

@@ -77,7 +77,7 @@ class Machine:
     def check(self, seconds: float = 120) -> Screen:
         checks = checks_for(PARTS, self.policy, can_isolate=self.can_isolate)
         graded = graded_tests(self.policy) if self.policy else ()
-        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda part, left: None, self.interruptions)
+        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda *progress: None, self.interruptions)
         self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner_module, "time", self)
@@ -376,6 +376,17 @@ def test_later_parts_are_inspected_beside_a_failure_unless_all_trials_fail(faili
     screen = Machine(lambda *trial: {"cause": "lab"} if failing in trial else found(*trial)).check()
     assert f"first finding: {failing} in virtual time" in text_of(screen)
     assert ("1 wrong step in the list above" in text_of(screen)) == is_listed
+
+
+def test_inspections_that_did_not_fit_before_a_failure_follow_it() -> None:
+    outcomes = {
+        ("steps", "TestY2A"): {"elapsed": 35},
+        ("tests", "TestX2A"): {"cause": "lab"},
+        ("steps", "TestX2C"): {"findings": (VOTE,)},
+    }
+    machine = Machine(lambda check, test, seed: outcomes.get((check, test), {}))
+    assert "1 wrong step in the list above" in text_of(machine.check())
+    assert machine.trials().index(("tests", "TestX2A", 1)) < machine.trials().index(("steps", "TestX2C", 1))
 
 
 def test_slow_inspection_does_not_hold_up_the_other_checks() -> None:

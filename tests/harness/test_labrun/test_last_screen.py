@@ -121,6 +121,12 @@ def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, kept: 
     assert not screen.has_all_causes
 
 
+@pytest.mark.parametrize(("advice", "shown"), [("", []), ("; see f (raft.py:7)", ["see f (raft.py:7)"])])
+def test_broken_rule_is_not_repeated_as_a_likely_cause(advice: str, shown: list[str]) -> None:
+    record = failure(cause="paper", message="two votes", causes=(f"the paper forbids this: two votes{advice}", "other"))
+    assert fit_failure(record, record.message, 80, 20).causes == [*shown, "other"]
+
+
 def test_message_with_line_breaks_keeps_both_values() -> None:
     message = "get wrong value, wanted:\nx 0\n, got\nx 1\n"
     record = failure(message=message, facts=(WORDS,) * 6)
