@@ -138,7 +138,7 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
         if test in ("", t.test) and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
             lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
-            lines += [f"  warning: {warning} (in {count} trials)" for warning, count in t.warnings.items()]
+            lines += [f"  warning: {warning} (in {counted(n, 'trial')})" for warning, n in t.warnings.items()]
     if test:
         return lines
     for found in g.hunted:

@@ -169,7 +169,7 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
 
 
 def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
-    everyday, _, rest = run(tree, "--help").partition("\npositional arguments:")
+    everyday, _, rest = run(tree, "--help").partition("\ngeneral:")
     assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
         "--sim",
         "--check",
