@@ -24,7 +24,7 @@ class Check:
 
 
 TESTS = Check("tests", ("--sim",), weight=3)
-STEPS = Check("steps", ("--inspect",), weight=1, slowdown=5)
+STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
 HUNT = Check("hunt", (), weight=4)
 RACE = Check("race", ("--race",), weight=1, slowdown=4)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4)

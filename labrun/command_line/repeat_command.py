@@ -24,7 +24,7 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     words += ["-m", trial.part, "--hunt", settings.hunt.word] if settings.hunt else _selecting_words(config, trial)
     words += settings.repeatable
     omitted = {"--sim", "--paper"} if settings.hunt else set()  # it implies both
-    if settings.sim_check or settings.inspect or settings.race_share is not None:  # they imply virtual time
+    if settings.sim_check or settings.race_share is not None:  # they imply virtual time
         omitted.add("--sim")
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")

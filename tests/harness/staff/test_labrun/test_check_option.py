@@ -106,7 +106,7 @@ import helpers
 
 @pytest.fixture
 def waiting(request):
-    if request.config.getoption("sim"):
+    if request.config.getoption("sim") and not request.config.getoption("inspect"):
         pathlib.Path("new").write_text(f"{{os.getpid()}} {{tempfile.mkdtemp()}}")
         os.replace("new", "job")
         time.sleep(900)
