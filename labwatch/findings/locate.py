@@ -15,7 +15,7 @@ from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.senders import busiest_senders
-from labwatch.findings.state_index import StateIndex, is_constant, quote_request, request_fields
+from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request, request_fields
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
@@ -98,6 +98,8 @@ def _changes_behind(
         decreases = filter(_is_decrease, [*newest, *between])
         yield from state.with_reason(min(decreases, key=state.position.__getitem__, default=newest[0]), last.time)
     yield from _describe(trial, state, first)
+    if first.handled and main and not any(concerns(c, *main) for c in state.changes_in_handler(first.handled)):
+        yield from _work_of_handler(state, first.handled, main[0][0])  # it may have had to change the field
 
     yield from state.facts(state.last_changes(first.owner, main, first.time))
     yield from state.facts([*between[:1], *reversed(between[-3:])])

@@ -335,12 +335,25 @@ class StateIndex(Generic[CallType]):
     def stalled(self, owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf) -> Iterator[Fact]:
         """The condition that has kept an owner from some lines between two times, and the changes behind it."""
         if obstacle := self._obstacle_between(owner, lines, since, until):
-            yield from self._describe_obstacle(obstacle)
+            yield from self._explain_obstacle(obstacle, since, until)
 
     def _obstacle_between(self, owner: Owner, lines: Iterable[Line], since: float, until: float) -> Obstacle | None:
         tested = (decision for decision in self.decisions[owner] if decision.time <= min(until, self.end))
         maker = self.changes[owner][0].origin.ident if self.changes[owner] else None  # restores the state only once
         return self._obstacles.find(lines, (d for d in tested if d.time >= since or d.ident != maker), since)
+
+    def _explain_obstacle(self, obstacle: Obstacle, since: float, until: float) -> Iterator[Fact]:
+        """An obstacle, the permanent one that keeps a field in its condition as it is, and the fields' last changes."""
+        owner, line = obstacle.decisions[-1].owner, obstacle.decisions[-1].line
+        facts = self._describe_obstacle(obstacle)
+        yield next(facts)
+        for variable in self.code.variables_read(line):
+            if not self.between(owner, [variable], since, until):
+                earlier = self._obstacle_between(owner, self.code.writers(variable), since, until)
+                if earlier and earlier.is_permanent and not earlier.callers and earlier.decisions[-1].line != line:
+                    yield next(self._describe_obstacle(earlier))
+                    break
+        yield from facts
 
     def _describe_obstacle(self, obstacle: Obstacle) -> Iterator[Fact]:
         first, last = obstacle.decisions[0], obstacle.decisions[-1]
@@ -375,7 +388,7 @@ class StateIndex(Generic[CallType]):
             if obstacle and obstacle.is_permanent:
                 yield next(self._describe_obstacle(obstacle))
         elif obstacle:
-            yield from self._describe_obstacle(obstacle)
+            yield from self._explain_obstacle(obstacle, since, until)
 
 
 def quote_request(call: Call) -> str:

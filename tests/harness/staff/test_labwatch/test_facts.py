@@ -278,6 +278,13 @@ STYLE_MISTAKES = {  # a style of Raft, and then as in MISTAKES
         "TestBasicAgree2B",
         r"built ApplyMsg\(.*CommandIndex=1\)  in commit \(@\)",
     ),
+    "a condition behind the one that fails": (
+        "events.py",
+        'self.role == "candidate" and self.state.CurrentTerm == args.Term:',
+        f'self.role != "candidate":{MARK}',
+        "TestInitialElection2A",
+        r"`reply.VoteGranted and role != 'candidate'` was false.* in onVote \(@\)",
+    ),
     "a condition that is no longer tested": (
         "pool.py",
         "if entry.Term == self.term and have >= self.majority:",

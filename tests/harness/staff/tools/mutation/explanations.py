@@ -44,16 +44,20 @@ def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
                     yield "\n    ".join([f"causes in {finding.test} point elsewhere: {name}", *finding.causes])
     yield f"{counts.total()} failures: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Aim))
     yield "the output names: " + ", ".join(f"{leads[kind]} {kind}" for kind in get_args(Lead))
-    yield "failed lab tests: " + ", ".join(f"{count} {what}" for what, count in hits.items())
+    if hits:
+        yield (
+            f"{hits['failures']} failed lab tests: the output names the changed function in {hits['function']}, the "
+            f"changed line in {hits['line']}, and {hits['lines'] / hits['failures']:.1f} different lines on average"
+        )
 
 
 def _hits(finding: Finding, mutant: Mutant) -> dict[str, int]:
-    facts, function = "\n".join(finding.facts), mutant.change.function.partition(".")[0]
+    output, function = "\n".join(finding.output), mutant.change.function.partition(".")[0]
     return {
-        "in all": 1,
-        "facts name the line": int(bool(_lines_in(facts, mutant) & _changed_lines(mutant)[1])),
-        "facts name the function": int(function in _functions_in(facts, mutant)),
-        "causes name the function": int(function in _functions_in("\n".join(finding.causes), mutant)),
+        "failures": 1,
+        "function": function in _functions_in(output, mutant),
+        "line": bool(_lines_in(output, mutant) & _changed_lines(mutant)[1]),
+        "lines": len(set(re.findall(r"\w+\.py:\d+", output))),
     }
 
 

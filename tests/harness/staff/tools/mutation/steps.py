@@ -58,7 +58,6 @@ class Finding:
     cpu: float = 0.0  # s until this finding
     is_failure: bool = False  # and not a warning
     output: tuple[str, ...] = ()  # the failure, its facts and its likely causes, as with --sim
-    facts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -221,7 +220,7 @@ def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessa
     found = evidence.explain(trial, caught, error)
     output = str(error), *found.facts, *loop, *found.causes
     causes = *loop, *found.causes
-    return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output, facts=found.facts)
+    return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output)
 
 
 def in_fork(items: Iterator[T]) -> list[T]:
