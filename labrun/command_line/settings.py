@@ -96,7 +96,7 @@ class Settings:
     @property
     def header(self) -> str:
         """The lines at the beginning of a run."""
-        return f"raft-lab {RELEASE}\n{self._description}"
+        return f"lab version {RELEASE}\n{self._description}"
 
     @property
     def _description(self) -> str:

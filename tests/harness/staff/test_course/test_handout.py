@@ -71,7 +71,7 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
 
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     output = run(tree, "-m", "2A", "--sim")
-    assert f"\nraft-lab {RELEASE}\nlab: --raft raft/raft.py " in output
+    assert f"\nlab version {RELEASE}\nlab: --raft raft/raft.py " in output
     assert "3 failed" in output
     assert "LabFailure: expected one leader, got none" in output
     assert "also in TestReElection2A, TestManyElections2A" in output
