@@ -13,7 +13,7 @@ from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
 from labrun.labs import PARTS
 
 RELEASE = "1.2.0"
-"""pyproject.toml reads it here. An installation's metadata would be outdated after `git pull` or a handout's update."""
+"""The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
 
 
 @functools.cache

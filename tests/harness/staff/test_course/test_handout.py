@@ -199,7 +199,7 @@ def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
     project = tomllib.loads((tree / "pyproject.toml").read_text())["project"]
     ours = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
     assert project["version"] == RELEASE
-    for key in ("name", "requires-python", "entry-points"):
+    for key in ("name", "version", "requires-python", "entry-points"):
         assert project[key] == ours[key]
     assert [name.partition(">")[0] for name in [*project["dependencies"], "jinja2", "pyyaml"]] == [
         name.partition(">")[0] for name in ours["dependencies"]
