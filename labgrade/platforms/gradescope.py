@@ -22,9 +22,11 @@ from labrpc.harness.wording import one_line
 
 METADATA = "submission_metadata.yml"
 FOLDER = re.compile(r"submission_\d+")
-MAX_MEGABYTES = 200  # the file also has the autograder's output for every attempt
+MAX_MEGABYTES = 500  # the file also has the autograder's output for every attempt
 MAX_NAME = 200  # characters that are kept
 DOCUMENT_MARKER = re.compile(rb"^(\.\.\.|---)[ \t]*\r?$", re.MULTILINE)  # some exports have them between submissions
+# The autograder's output, up to the next key. It is nearly all of the file, and PyYAML needs a second for each megabyte
+RESULTS = re.compile(rb"^  :(results|history):.*?(?=^  [^-\s]|^\S|\Z)", re.MULTILINE | re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -80,7 +82,8 @@ def _read_entries(file: Path) -> dict[str, _Entry]:
     # The base loaders make only strings, lists and dicts: they execute no tag, and the ID 0123 stays as it is
     loader = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
     try:
-        data = DOCUMENT_MARKER.sub(b"", read_course_file(file, "Gradescope's list of submissions", MAX_MEGABYTES))
+        data = read_course_file(file, "Gradescope's list of submissions", MAX_MEGABYTES)
+        data = DOCUMENT_MARKER.sub(b"", RESULTS.sub(b"", data))
         return msgspec.convert(yaml.load(data, loader), dict[str, _Entry])
     except OSError as e:
         raise GradingError(f"{file}: {e.strerror}") from None

@@ -129,12 +129,13 @@ def _decide(matches: Matches, s: Submission, clues: Sequence[Clue], teams: Colle
 def _decide_by_receipt(matches: Matches, s: Submission, submitters: Sequence[Submitter], lookup: Lookup) -> None:
     """Give a submission from Gradescope to each of its students, and ask about those who are unclear.
 
-    The student of `assign` takes the place of an unclear one, or else of all.
+    If `assign` has named another student, that one takes the place of an unclear student, or else of all.
     """
     clues = {submitter: lookup.clues_about(submitter) for submitter in submitters}
     unclear = [x for x in submitters if len({student.who for student in fitting_all(clues[x])}) != 1]
     found = [student for x in submitters if x not in unclear for student in fitting_all(clues[x])]
-    if assigned := lookup.called(s.decisions.assigned):
+    assigned = lookup.called(s.decisions.assigned)
+    if assigned and assigned[0] not in found:
         found = [*found, *assigned] if unclear else assigned
         unclear = unclear if len(unclear) > 1 else []
     for submitter in unclear:

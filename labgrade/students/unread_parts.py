@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -10,10 +11,10 @@ from labgrade.base.policy import Grading
 from labgrade.platforms import PLATFORMS
 from labgrade.students.meanings import STATUSES
 from labgrade.students.roster import Roster
-from labgrade.students.roster_dates import DATE
 from labrpc.harness.wording import listed, one_line, shown_path
 
 MAX_TITLES = 12  # in a question
+ANY_DATE = re.compile(r"\b\d\d?([-./])\d\d?\1\d\d\b|\b\d\d?\D{1,15}\b20\d\d\b|\b20\d\d\D\s?\d\d?\D\s?\d")  # in any form
 
 
 def question_about_list(roster: Roster | None, out: Path, grading: Grading) -> str:
@@ -46,7 +47,7 @@ def question_about_list(roster: Roster | None, out: Path, grading: Grading) -> s
 def _unread_dates(roster: Roster) -> list[int]:
     """The unknown columns with dates. Lateness takes two dates, so a list's only column with dates does not count."""
     rows = [student.row for student in roster.students]
-    dated = [c for c in roster.unknown if any(DATE.fullmatch(roster.cell(row, c)) for row in rows)]
+    dated = [c for c in roster.unknown if any(ANY_DATE.search(roster.cell(row, c)) for row in rows)]
     has_known_dates = bool({"due", "extension", "submitted"} & set(roster.columns.values()))
     return dated if has_known_dates or len(dated) > 1 else []
 

@@ -14,15 +14,13 @@ from staff.support.small_course import course as course
 ADA = "  - :name: Ada Bos\n    :sid: 0101\n    :email: ada@x.example\n"
 BEN = "  - :name: Benny\n    :sid: \n    :email: ben@x.example\n"
 CY = "  - :name: \"C\\xFD Fox\"\n    :sid: '103'\n"
-RESULTS = (
-    "  :results: !ruby/hash:ActiveSupport::HashWithIndifferentAccess\n    output: |+\n      ...\n\n  :history: []\n"
-)
+RESULTS = "  :results: !ruby/hash:ActiveSupport::HashWithIndifferentAccess\n    output: |+\n      ...\n\n  :history:\n  - :created_at: 2020-01-01\n"
 CLASS = "Name,SID,Email\nAda Bos,0101,ada@x.example\nBen Eng,102,ben@x.example\nCý Fox,103,cy@x.example\n"
 METADATA = "in/submission_metadata.yml"
 
 
 def entry(number: int, submitters: str, time: str = "2026-12-21 04:59:30.861687000 Z") -> str:
-    return f"submission_{number}:\n  :submitters:\n{submitters}  :created_at: {time}\n{RESULTS}...\n"
+    return f"submission_{number}:\n  :submitters:\n{submitters}{RESULTS}  :created_at: {time}\n...\n"
 
 
 @pytest.fixture
@@ -101,6 +99,15 @@ def test_unclear_submitter_is_asked_about_and_the_partner_keeps_the_score(export
     assert export.upload() == {"Ada Bos": "10"}
     export.run("assign", "out", "Ada_Bos_Benny", "Ben Eng")
     assert export.upload() == {"Ada Bos": "10", "Ben Eng": "10"}
+
+
+@pytest.mark.parametrize(("student", "expected"), [("Ada Bos", {"Ada Bos", "Ben Eng"}), ("Cý Fox", {"Cý Fox"})])
+def test_assign_replaces_the_submitters_only_by_another_student(
+    export: SmallCourse, student: str, expected: set[str]
+) -> None:
+    export.grade("--roster", "class.csv", files="in/*2001")
+    export.run("assign", "out", "Ada_Bos_Benny", student)
+    assert export.upload().keys() == expected
 
 
 def test_folder_without_the_yaml_file_is_read_by_its_name(export: SmallCourse) -> None:

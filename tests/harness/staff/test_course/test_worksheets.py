@@ -186,6 +186,7 @@ def test_worksheet_in_an_unknown_language_gives_no_upload_until_it_is_explained(
     [
         "Identifier,Full name,Grade,Maximum grade,Grade can be changed\nParticipant 70,Ada Bos,,10,Yes\n",
         "Name,Seat,Remarks\nAda Bos,Seat 70,sits in front\n",
+        "Name,Term,Number,Phone\nAda Bos,Fall 2026,2026-0123,555-20-2026x\n",
         "Name,Enrolled\nAda Bos,2026-10-01\n",
     ],
 )
@@ -199,6 +200,11 @@ def test_unknown_column_with_dates_holds_back_the_scores(course: SmallCourse, me
     assert ("class.csv has dates in 'Grace until'" in printed, course.upload()) == (True, {})
     assert "questions" not in course.run("return", "out", "--column", f"Grace until={meaning}")
     assert course.upload() == {"Ada Bos": points}
+
+
+@pytest.mark.parametrize("date", ["21 Dec 2026", "December 21, 2026 9:15 PM", "21/12/26", "2026年12月21日"])
+def test_dates_under_unknown_titles_are_noticed_in_any_form(course: SmallCourse, date: str) -> None:
+    assert "has dates in 'Until', 'Came'" in grade(course, f'Name,Until,Came\nAda Bos,"{date}","{date}"\n')
 
 
 def test_unknown_titles_of_the_scores_and_the_groups_can_be_explained(course: SmallCourse) -> None:
