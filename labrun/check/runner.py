@@ -97,7 +97,7 @@ class Runner:
         """
         until = time.monotonic() + seconds
         for part in self.parts:
-            if time.monotonic() >= until:
+            if until - time.monotonic() < START_UP + MIN_JOB:
                 return
             self._start(self.planner.repeated_inspection(part))
             while time.monotonic() < until:

@@ -389,6 +389,12 @@ def test_inspections_that_did_not_fit_before_a_failure_follow_it() -> None:
     assert machine.trials().index(("tests", "TestX2A", 1)) < machine.trials().index(("steps", "TestX2C", 1))
 
 
+def test_short_check_begins_with_the_tests() -> None:
+    machine = Machine()
+    machine.check(10)
+    assert machine.jobs[0].check == TESTS
+
+
 def test_slow_inspection_does_not_hold_up_the_other_checks() -> None:
     machine = Machine(lambda *trial: {"elapsed": 1e6} if trial == ("steps", "TestY2A", 1) else {})
     machine.check()

@@ -1,0 +1,1 @@
+"""Tests of the way in which a run shows its failures."""
