@@ -6,13 +6,12 @@ A mistake can make some messages disagree, so most agreements are enough.
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
-from labrun.labs.lab2.steps.instances import Instance, Roles
+from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Roles
 from labrun.labs.lab2.steps.log_indices import log_tracks
 from labrun.labs.lab2.steps.match_index import acknowledged_by
 from labrun.labs.lab2.variables import USUAL_NAMES, Variables
@@ -22,7 +21,6 @@ from labwatch.messages import plainly
 from labwatch.source.code import Variable
 
 MIN_AGREEMENT = 0.9
-MIN_AGREEMENT_OF_MATCH = 0.6  # a wrong matchIndex is often wrong after many replies
 
 Test = Callable[[Instance, Track[Any]], Iterable[bool]]
 """Compares a field with each message that says something about the variable."""
@@ -30,8 +28,9 @@ Test = Callable[[Instance, Track[Any]], Iterable[bool]]
 
 def confirmed_instances(state: StateIndex[RaftCall], history: History, variables: Variables) -> list[Instance]:
     """Return the instances with the tracks of the confirmed fields; none if not even the term is confirmed."""
-    instances = [Instance(state, history, variables, o) for o in list(state.changes) if o.part == "server"]
-    terms = _confirm(instances, variables["term"], _is_term, combine=lambda term: 0 if term is None else term)
+    owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
+    instances = [Instance(state, history, variables, owner) for owner in owners]
+    terms = _numbers(_confirm(instances, variables["term"], _is_term))
     if not terms:
         return []
     for instance, term in zip(instances, terms, strict=True):
@@ -40,8 +39,8 @@ def confirmed_instances(state: StateIndex[RaftCall], history: History, variables
     confirmed = {
         "vote": _confirm(instances, variables["vote"], _is_vote),
         "role": _confirm(instances, variables["role"], lambda i, track: _is_role(i, track, roles)),
-        "commit": _confirm(instances, variables["commit"], _is_commit),
-        "match": _confirm(instances, _match_field(variables), _is_match, MIN_AGREEMENT_OF_MATCH),
+        "commit": _numbers(_confirm(instances, variables["commit"], _is_commit)),
+        "match": _confirm_match(instances, variables),
         "snapshot": next(filter(None, (_confirm(instances, f, _is_snapshot, 1) for f in _fields_of_bytes(state))), []),
         "log": log_tracks(instances),
     }
@@ -54,31 +53,28 @@ def confirmed_instances(state: StateIndex[RaftCall], history: History, variables
 
 
 def _confirm(
-    instances: Sequence[Instance], field: Variable, test: Test, least: float = MIN_AGREEMENT, **options: Any
+    instances: Sequence[Instance], field: Variable, test: Test, least: float = MIN_AGREEMENT
 ) -> list[Track[Any]]:
     """Return a field's track for each instance, or [] if the field fails the test."""
-    tracks: list[Track[Any]] = [Track(instance.state, instance.owner, [field], **options) for instance in instances]
+    tracks: list[Track[Any]] = [Track(instance.state, instance.owner, [field]) for instance in instances]
     if not field or not all(track.is_exact for track in tracks):
-        return []
-    if test in (_is_term, _is_commit) and not all(map(_has_only_numbers, tracks)):
         return []
     results = [fits for instance, track in zip(instances, tracks, strict=True) for fits in test(instance, track)]
     return tracks if results and sum(results) >= least * len(results) else []
 
 
-def _has_only_numbers(track: Track[Any]) -> bool:
-    return type(track.first) is int and all(type(track.after(change)) is int for change in track.changes)
+def _numbers(tracks: list[Track[Any]]) -> list[Track[Any]]:
+    """Return the tracks if all their values are ints, or else []."""
+    values = (value for track in tracks for value in (track.first, *map(track.after, track.changes)))
+    return tracks if all(type(value) is int for value in values) else []
 
 
 def _is_term(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has had the term of each election, and of each request that its server has accepted."""
-    for term, sent in instance.candidacies.items():
+    """The field has had each term in which its server has sent requests, or that GetState has returned."""
+    for term, sent in (instance.led | instance.candidacies).items():
         yield term in track.until(sent)
-    for said in instance.history.servers[instance.me].states:
-        if said.incarnation == instance.owner.incarnation and instance.state.recording.since < said.time < instance.end:
-            yield said.term in track.until(said)
-    for term, sent in instance.led.items():
-        yield term in track.until(sent)
+    for said in instance.states:
+        yield said.term in track.until(said)
 
 
 def _is_vote(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -105,9 +101,8 @@ def _is_role(instance: Instance, track: Track[Any], roles: Roles | None) -> Iter
         return
     for _, _, ended in instance.grants:
         yield track.at(ended) != roles.leader
-    for said in instance.history.servers[instance.me].states:
-        if said.incarnation == instance.owner.incarnation and instance.state.recording.since < said.time < instance.end:
-            yield said.leads == (track.at(said) == roles.leader)
+    for said in instance.states:
+        yield said.leads == (track.at(said) == roles.leader)
 
 
 def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -116,11 +111,15 @@ def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     return (commit in track.until(sent) for commit, sent in firsts.items())
 
 
-def _match_field(variables: Variables) -> Variable:
-    """A field for PrevLogIndex behaves much like matchIndex. So the name must fit, or nextIndex must be known."""
+def _confirm_match(instances: Sequence[Instance], variables: Variables) -> list[Track[Any]]:
+    """A wrong matchIndex is wrong after many replies, so fewer agreements are enough.
+
+    A field for PrevLogIndex behaves much like it. So the name must fit, or another field must be nextIndex.
+    """
     field = variables["match"]
-    is_named = field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1]))
-    return field if is_named or variables["next"] else ()
+    if field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1])):
+        return _confirm(instances, field, _is_match, least=0.25)
+    return _confirm(instances, field, _is_match, least=0.6) if variables["next"] else []
 
 
 def _is_match(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -140,14 +139,11 @@ def _is_match(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 def _fields_of_bytes(state: StateIndex[RaftCall]) -> list[Variable]:
     changes = (change for step in state.steps for change in step.changes if type(change.new) is bytes)
-    return list(Counter(change.variable for change in changes))
+    return list(dict.fromkeys(change.variable for change in changes))
 
 
 def _is_snapshot(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     """The field only gets snapshots, and never becomes empty."""
     sizes = {saved.snapshot for server in instance.history.servers.values() for saved in server.saves} - {0}
-    return (
-        type(edit.after) is bytes and len(edit.after) in sizes
-        for edit in track.edits
-        if edit.change.time < instance.end - 0.05
-    )
+    settled = (edit for edit in track.edits if edit.change.time + SETTLING_TIME < instance.end)
+    return (type(edit.after) is bytes and len(edit.after) in sizes for edit in settled)

@@ -76,6 +76,7 @@ class Instance:
         server = history.servers[self.me]
         self.crash = server.crashes.get(owner.incarnation, math.inf)  # s
         self.end = min(self.crash, state.end, state.recording.until or math.inf)  # s
+        self.states = [said for said in server.states if self._is_own(said)]
         self.saves = [saved for saved in server.saves if self._is_own(saved)]
 
         self.sent: list[RaftCall] = []  # these two have only the paper's requests, with a term

@@ -43,7 +43,7 @@ def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterat
     edit = next((edit for edit in earlier if by_key(edit.before).get(peer) != index), None)
     set_in = server.term.after(edit.change) if edit else term
     is_committed = index <= _committed(server, sent)
-    if edit is None or (is_committed and set_in == term):
+    if edit is None or (is_committed and (set_in == term or _has_reset(server))):
         return
     won = server.role.last_change(sent) if set_in < term else edit.change
     source = f", from term {set_in}" if set_in < term else ""
@@ -58,6 +58,16 @@ def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterat
         certainty="warning" if is_committed else "proved",
         has_effect=not is_committed,
     )
+
+
+def _has_reset(server: Instance) -> bool:
+    """Whether a line has assigned matchIndex, other than in Make or after a reply. It may have kept the old value."""
+    state, usual = server.state, [server.match.made]
+    for other in server.others:
+        usual += [c for c in other.match.changes if (call := state.step_of[c].answered) and call.kind != "vote"]
+    lines = {change.origin.line[:2] for change in usual if change and change.origin.line}
+    writers = state.code.writers(server.variables["match"])
+    return any(state.source.has_run(line) and line[:2] not in lines for line in writers)
 
 
 def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:

@@ -34,10 +34,10 @@ def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event:
 
     def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, bool, int]:
         matches = sum(min(len(found), len(starts[key])) for key, found in added[candidate].items())
-        return matches, "term" in str(candidate[1]).lower(), candidate[0] in lists, seen[candidate]
+        return matches, matches > 0 and candidate[0] in lists, "term" in str(candidate[1]).lower(), seen[candidate]
 
     best = max(seen, key=evidence, default=None)
-    if best is None or not any(evidence(best)[:2]):
+    if best is None or not any(evidence(best)[:3]):
         return None
     indices: list[tuple[Value, int]] = []
     for key, found in added[best].items():
