@@ -173,7 +173,8 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[Finding]:
 def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[Finding]:
     """A follower refused many times in a row, and the leader's PrevLogIndex decreased by a small step each time.
 
-    If the refusals say more than the paper's, short terms may explain small steps. Then the steps must be equal.
+    If the refusals say more than the paper's, short terms may explain small steps. Then the steps must be equal,
+    or the refusals.
     """
     for calls in by_link(trial.calls_of("append")):
         refused: list[RaftCall] = []  # with decreasing PrevLogIndex
@@ -189,12 +190,17 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[Finding]:
             steps = [(a.previous or 0) - (b.previous or 0) for a, b in itertools.pairwise(last)]
             if len(last) < MANY_REFUSALS or statistics.median(steps) > SMALL_STEP:
                 continue
-            if len(set(steps)) == 1 or not any(refusal.reply.says_more for refusal in last):
+            says_more = any(refusal.reply.says_more for refusal in last)
+            is_ignored = says_more and all(refusal.reply.sent == call.reply.sent for refusal in last)
+            if len(set(steps)) == 1 or is_ignored or not says_more:
+                advice = "let a refusal say how far the leader must go back"
+                if is_ignored:
+                    advice = "all these refusals were equal, so let the leader go back as far as they say"
                 yield Finding(
                     f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
                     f"row, from {time_of(last[0].sent)} to {time_of(call.sent)}, with PrevLogIndex "
-                    f"{last[0].previous}, {last[1].previous} and so on down to {call.previous}: let a refusal say how "
-                    "far the leader must go back (the end of section 5.3)",
+                    f"{last[0].previous}, {last[1].previous} and so on down to {call.previous}: {advice} (the end "
+                    "of section 5.3)",
                     places=[trial.places.handler("append"), *trial.places.leader_setters("next")],
                 )
                 break

@@ -5,6 +5,7 @@ A mistake can make some messages disagree, so most agreements are enough.
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
@@ -19,6 +20,7 @@ from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
 from labwatch.messages import plainly
 from labwatch.source.code import Variable
+from labwatch.state.recording import Change
 
 MIN_AGREEMENT = 0.9
 
@@ -33,23 +35,25 @@ def confirmed_instances(state: StateIndex[RaftCall], history: History, variables
     terms = _numbers(_confirm(instances, variables["term"], _is_term))
     if not terms:
         return []
-    for instance, term in zip(instances, terms, strict=True):
-        instance.term, instance.others = term, instances
+    _assign(instances, "term", terms)
+    _assign(instances, "vote", _confirm(instances, variables["vote"], _is_vote))
+    _assign(instances, "commit", _numbers(_confirm(instances, variables["commit"], _is_commit)))
+    _assign(instances, "log", log_tracks(instances))
+    _assign(instances, "match", _confirm_match(instances, variables))
+    snapshots = (_confirm(instances, field, _is_snapshot, least=1) for field in _fields_of_bytes(state))
+    _assign(instances, "snapshot", next(filter(None, snapshots), []))
     roles = _roles(instances, variables["role"])
-    confirmed = {
-        "vote": _confirm(instances, variables["vote"], _is_vote),
-        "role": _confirm(instances, variables["role"], lambda i, track: _is_role(i, track, roles)),
-        "commit": _numbers(_confirm(instances, variables["commit"], _is_commit)),
-        "match": _confirm_match(instances, variables),
-        "snapshot": next(filter(None, (_confirm(instances, f, _is_snapshot, 1) for f in _fields_of_bytes(state))), []),
-        "log": log_tracks(instances),
-    }
-    for name, tracks in confirmed.items():
-        for instance, track in zip(instances, tracks, strict=False):
-            setattr(instance, name, track)
+    tracks = _confirm(instances, variables["role"], functools.partial(_is_role, roles)) if roles else []
+    _assign(instances, "role", tracks)
     for instance in instances:
-        instance.roles = roles if confirmed["role"] else None
+        instance.others, instance.roles = instances, roles if tracks else None
     return instances
+
+
+def _assign(instances: Sequence[Instance], name: str, tracks: Sequence[Track[Any]]) -> None:
+    """Give each instance its track of a variable. Without tracks, the variable stays unknown."""
+    for instance, track in zip(instances, tracks, strict=False):
+        setattr(instance, name, track)
 
 
 def _confirm(
@@ -95,10 +99,8 @@ def _roles(instances: Sequence[Instance], field: Variable) -> Roles | None:
     return roles if roles.candidate != roles.leader else None
 
 
-def _is_role(instance: Instance, track: Track[Any], roles: Roles | None) -> Iterator[bool]:
+def _is_role(roles: Roles, instance: Instance, track: Track[Any]) -> Iterator[bool]:
     """A server is no leader after it has granted a vote, and a leader says that it leads."""
-    if roles is None:
-        return
     for _, _, ended in instance.grants:
         yield track.at(ended) != roles.leader
     for said in instance.states:
@@ -112,29 +114,39 @@ def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 
 def _confirm_match(instances: Sequence[Instance], variables: Variables) -> list[Track[Any]]:
-    """A wrong matchIndex is wrong after many replies, so fewer agreements are enough.
+    """A wrong matchIndex is wrong after many replies. So a field with its name only has to count as the log does.
 
-    A field for PrevLogIndex behaves much like it. So the name must fit, or another field must be nextIndex.
+    A field for PrevLogIndex behaves much like matchIndex, so without that name, another field must be nextIndex.
     """
     field = variables["match"]
-    if field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1])):
-        return _confirm(instances, field, _is_match, least=0.25)
-    return _confirm(instances, field, _is_match, least=0.6) if variables["next"] else []
+    is_named = field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1]))
+    if is_named and (tracks := _confirm(instances, field, _stays_in_log, least=1)):
+        return tracks
+    return _confirm(instances, field, _is_acknowledged, least=0.6) if is_named or variables["next"] else []
 
 
-def _is_match(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has an item for each server or peer, which rises to the last index of a successful request."""
-    n = instance.history.n
+def _stays_in_log(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    for change, peer, index in _rises(instance, track):
+        log = instance.log.after(change)
+        yield peer is not None and log is not None and index <= log.last
+
+
+def _is_acknowledged(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    for change, peer, index in _rises(instance, track):
+        term, event = instance.term.after(change), instance.event_before(change)
+        yield peer is not None and index in acknowledged_by(instance, peer, term, event)
+
+
+def _rises(instance: Instance, track: Track[Any]) -> Iterator[tuple[Change, int | None, int]]:
+    """The new indices for peers. The peer is None if the field's keys cannot be the numbers of the servers."""
+    servers = range(instance.history.n)
     for edit in track.edits:
         before, after = by_key(edit.before), by_key(edit.after)
-        if not set(after) <= set(range(n)) or (isinstance(edit.after, tuple) and len(after) not in (0, n)):
-            yield False
-            continue
-        term, event = instance.term.after(edit.change), instance.event_before(edit.change)
-        for peer, new in after.items():
-            old = before.get(peer)
-            if peer != instance.me and type(new) is int and type(old) is int and new > max(old, 0):
-                yield new in acknowledged_by(instance, peer, term, event)
+        is_by_server = set(after) <= set(servers) and (isinstance(edit.after, dict) or len(after) == len(servers))
+        for key, new in after.items():
+            old = before.get(key)
+            if key != instance.me and type(new) is int and type(old) is int and new > max(old, 0):
+                yield edit.change, key if is_by_server else None, new
 
 
 def _fields_of_bytes(state: StateIndex[RaftCall]) -> list[Variable]:
