@@ -114,21 +114,21 @@ def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 
 def _confirm_match(instances: Sequence[Instance], variables: Variables) -> list[Track[Any]]:
-    """A wrong matchIndex is wrong after many replies. So a field with its name only has to count as the log does.
+    """A wrong matchIndex is wrong after many replies. So a field with its name only has to count as the messages do.
 
     A field for PrevLogIndex behaves much like matchIndex, so without that name, another field must be nextIndex.
     """
     field = variables["match"]
     is_named = field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1]))
-    if is_named and (tracks := _confirm(instances, field, _stays_in_log, least=1)):
+    if is_named and (tracks := _confirm(instances, field, _counts_like_messages, least=1)):
         return tracks
     return _confirm(instances, field, _is_acknowledged, least=0.6) if is_named or variables["next"] else []
 
 
-def _stays_in_log(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    for change, peer, index in _rises(instance, track):
-        log = instance.log.after(change)
-        yield peer is not None and log is not None and index <= log.last
+def _counts_like_messages(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """No index is above the highest one that the server ever sends."""
+    highest = max((call.args.lastincludedindex or call.last for call in instance.sent), default=0)
+    return (peer is not None and index <= highest for _, peer, index in _rises(instance, track))
 
 
 def _is_acknowledged(instance: Instance, track: Track[Any]) -> Iterator[bool]:

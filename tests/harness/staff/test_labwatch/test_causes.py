@@ -31,7 +31,7 @@ from labwatch.findings.present import present
 from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
-from raft.raft import LogEntry, RequestVoteArgs, RequestVoteReply
+from raft.raft import AppendEntriesReply, LogEntry, RequestVoteArgs, RequestVoteReply
 from staff.support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from staff.support.observed_trial import observe_trial
 from staff.support.paths import SOLUTIONS
@@ -478,6 +478,16 @@ def refusing(previous: Iterable[int], errors: Iterable[str] = (), source: Iterab
 )
 def test_any_small_step_back_is_too_slow(previous: Iterable[int], is_slow: bool) -> None:
     assert any(backs_up_in_small_steps(refusing(previous))) is is_slow
+
+
+@pytest.mark.parametrize("is_ignored", [True, False])
+def test_unequal_small_steps_are_too_slow_if_all_refusals_give_the_same_hint(is_ignored: bool) -> None:
+    trial = FakeTrial()
+    for index in (100, 98, 94, 92, 90, 84, 82, 80, 76, 74):
+        hint = AppendEntriesReply(1, False, XLen=7 if is_ignored else index)
+        trial.call(0, 1, appending(0, 1, index), hint, saves=False)
+    found = backs_up_in_small_steps(TrialIndex(Evidence(trial.journal, Source([]))))
+    assert any("all these refusals were equal" in finding.observation for finding in found) is is_ignored
 
 
 def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
