@@ -9,7 +9,7 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 from types import FrameType
 
-from labrpc.harness.threads import Stacks
+from labrpc.harness.threads import Stacks, function_of
 from labrun.watchers.frame_copies import drop_copies
 from labsim.scheduler.wait_sampler import Blocked
 from labwatch.source import Source
@@ -27,7 +27,7 @@ TAKES_LOCK = ("", "Condition.__enter__", "Condition.wait", "Condition.wait_for")
 class _Sleeper:
     """The last dry run of a thread that waits for a signal."""
 
-    reads: frozenset[str]
+    reads: frozenset[str | int]
     work: PendingWork | None
 
 
@@ -71,8 +71,8 @@ class WaitRecorder:
             return None
         values = (value for frame in own for value in frame.f_locals.values())
         owner = next(filter(None, map(self._owner_of, values)), None)
+        stack = tuple(self._source.line(f.f_code.co_filename, f.f_lineno, function_of(f).split(".")[-1]) for f in own)
         drop_copies(own[0])
-        stack = tuple(self._source.line(f.f_code.co_filename, f.f_lineno, f.f_code.co_name) for f in own)
         name = f"{owner} {stack[-1].function}" if owner else thread.name
         node = self._dry_run.call_at(own[0].f_code, own[0].f_lasti)
         text = ast.unparse(node.func).replace("self.", "") if node else ""
@@ -112,11 +112,12 @@ class WaitRecorder:
         predicate = called.f_locals["predicate"] if called and wait.call == "Condition.wait_for" else None
         prediction = self._dry_run.wake(own, predicate)
         drop_copies(called)
+        path = [each[:2] for each in prediction.branches]
         if prediction.waits_again:
-            self._waits.idle_paths.setdefault(wait.line, set()).update(each[:2] for each in prediction.branches)
+            self._waits.idle_paths.setdefault(wait.line, set()).update(path)
         if not prediction.has_work:
             work = None
-        elif work is None or work.branches != prediction.branches:
+        elif work is None or [each[:2] for each in work.branches] != path:
             self._waits.pending.append(work := PendingWork(wait, prediction.branches, self._position, now, now))
         return _Sleeper(prediction.reads, work)
 

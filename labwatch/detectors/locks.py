@@ -87,7 +87,7 @@ def wait_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
 def server_stays_locked(trial: AnyTrial) -> Iterator[Finding]:
     """At the end, a lock's holder waits for another thread without a timeout, and its server has long been silent."""
     state = trial.state
-    if state is None:
+    if state is None or trial.evidence.self_deadlocks:  # these have a diagnosis of their own
         return
     for blockage in live_blockages(state):
         holder = blockage.holder

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 
@@ -17,6 +16,7 @@ from labwatch.detectors.waits import (
     duration,
     has_stalled,
     is_call,
+    is_in_loop,
     live_blockages,
     wait_fact,
 )
@@ -70,11 +70,10 @@ def loop_joins_call(trial: AnyTrial) -> Iterator[Finding]:
     joins = [b for b in live_blockages(state) if not b.lock and is_call(b.holder) and b.until > state.end - LATELY]
     for blockage in sorted(joins, key=lambda each: -duration([each])):
         wait, owner = blockage.waiters[0], blockage.holder.owner
-        statement = state.source.statement(wait.stack[-1])
-        is_in_loop = statement and any(isinstance(node, ast.While) for node in state.source.around(statement))
         requests = (call.sent for call in trial.calls.values() if owner and call.sent.server == owner.server)
         since, until = blockage.since, blockage.until
-        if is_in_loop and until - since >= LONG and not any(since + OVERDUE < sent.time < until for sent in requests):
+        is_silent = until - since >= LONG and not any(since + OVERDUE < sent.time < until for sent in requests)
+        if is_silent and is_in_loop(wait, state):
             yield Finding(
                 f"{describe_wait(wait)} for a thread that is in the Call at {blockage.holder.line}, "
                 f"{describe_period(since, until, state)}, and the server sends nothing meanwhile",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
@@ -65,3 +66,9 @@ def duration(blockages: Iterable[Blockage]) -> float:
 
 def is_call(wait: Wait) -> bool:
     return wait.call.endswith(".Call")
+
+
+def is_in_loop(wait: Wait, state: StateIndex[Any]) -> bool:
+    """Whether the outermost function of a thread waits in a `while`, as a server's own threads do."""
+    statement = state.source.statement(wait.stack[-1])
+    return statement is not None and any(isinstance(node, ast.While) for node in state.source.around(statement))

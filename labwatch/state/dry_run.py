@@ -35,7 +35,8 @@ MAX_ITEMS = 20  # of a loop or a comprehension
 UNKNOWN: Any = object()
 
 _DATA = (*PLAIN, list, tuple, dict, defaultdict, set, frozenset, deque, range, slice)
-_PURE_FUNCTIONS = (abs, all, any, bool, int, len, list, max, min, range, sorted, sum, tuple)
+_PURE_FUNCTIONS = (abs, all, any, bool, enumerate, int, len, list, max, min, range, sorted, sum, tuple)
+_VIEWS = (enumerate, type({}.items()), type({}.keys()), type({}.values()))
 _PURE_METHODS = {"copy", "get", "items", "keys", "values"}  # of the containers in _DATA
 _WAITS = {"wait", "wait_for", "get"}
 _EFFECTS = {"Call", "put", "start", "submit"}  # also inside an expression
@@ -54,7 +55,7 @@ class Prediction(NamedTuple):
     has_work: bool
     waits_again: bool  # if neither, the thread would end, or the dry run cannot tell
     branches: tuple[Branch, ...]  # those with a known outcome, in order
-    reads: frozenset[str]  # the prediction holds until an attribute with one of these names changes
+    reads: frozenset[str | int]  # as in a Branch; the prediction holds until one of these attributes changes
 
 
 class _Acts(Exception):
@@ -88,7 +89,7 @@ class _Scope:
     path: str
     variables: dict[str, Any]
     globals: dict[str, Any]
-    sources: dict[str, list[str]] = field(default_factory=dict)  # the attributes behind a variable's new value
+    sources: dict[str, list[str | int]] = field(default_factory=dict)  # the reads behind a variable's new value
     resumed: tuple[ast.Call, Any] | None = None  # the call in which the function waits, and its result
 
 
@@ -107,13 +108,13 @@ class DryRun:
         first = self._predict(frames, predicate, guess=True)
         if first.has_work and self._has_guessed:
             second = self._predict(frames, predicate, guess=False)
-            return first._replace(has_work=second.has_work, reads=first.reads | second.reads)
+            return (first if second.has_work else second)._replace(reads=first.reads | second.reads)
         return first
 
     def _begin(self, guess: bool) -> None:
         self._guess, self._has_guessed, self._steps = guess, False, 0
         self._branches: list[Branch] = []
-        self._reads: list[str] = []
+        self._reads: list[str | int] = []
         self._wait: ast.Call | None = None
 
     def _predict(self, frames: Sequence[FrameType], predicate: object, guess: bool) -> Prediction:
@@ -296,9 +297,9 @@ class DryRun:
                 self._reads += scope.sources.get(name, ())
                 return _look_up(name, scope)
             case ast.Attribute(owner, name):
-                return self._attribute(self._value(owner, scope), name)
+                return self._noted(self._attribute(self._value(owner, scope), name))
             case ast.Subscript(container, key):
-                return _apply(_item, self._value(container, scope), self._value(key, scope))
+                return self._noted(_apply(_item, self._value(container, scope), self._value(key, scope)))
             case ast.Slice(lower, upper, step):
                 return _apply(slice, *(self._value(part, scope) for part in (lower, upper, step)))
             case ast.Tuple(parts) | ast.List(parts):
@@ -330,6 +331,11 @@ class DryRun:
                 items = self._items(loop.iter, scope)
                 return UNKNOWN if items is None else list(self._elements(element, loop, items, scope))
         return UNKNOWN
+
+    def _noted(self, value: Any) -> Any:
+        if type(value) is int:
+            self._reads.append(value)
+        return value
 
     def _items(self, iterable: ast.expr, scope: _Scope) -> list[Any] | None:
         value = self._value(iterable, scope)
@@ -378,8 +384,7 @@ class DryRun:
         if owner is not None and _is_data(owner):
             if name in CHANGING_METHODS:
                 raise _Acts
-            result = _apply(getattr(owner, name, None), *arguments) if name in _PURE_METHODS else UNKNOWN
-            return list(result) if name in ("items", "keys", "values") and result is not UNKNOWN else result
+            return self._noted(_apply(getattr(owner, name, None), *arguments)) if name in _PURE_METHODS else UNKNOWN
         if name == "is_set":
             return self._attribute(owner, "_flag")
         if name in _WAITS and (name != "get" or not call.args):
@@ -450,6 +455,7 @@ def _apply(function: Any, *arguments: Any) -> Any:
         if not _is_data(argument) or any(part is UNKNOWN for part in parts):
             return UNKNOWN
     try:
-        return function(*arguments)
+        result = function(*arguments)
+        return list(result) if type(result) in _VIEWS else result
     except Exception:
         return UNKNOWN

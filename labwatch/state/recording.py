@@ -183,7 +183,7 @@ class Branch(NamedTuple):
     line: Line  # where its statement begins
     outcome: bool
     condition: ast.expr | None  # None for an assignment or a `for`
-    reads: frozenset[str]  # the names of the attributes on which the outcome depends
+    reads: frozenset[str | int]  # the names of the attributes on which the outcome depends, and the integers in them
 
 
 @dataclass(eq=False)

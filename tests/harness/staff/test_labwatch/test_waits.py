@@ -70,6 +70,12 @@ def test_cuts_off(make_config):
         cfg.sleep(3)
         cfg.fail("server 1 has heard too little")
 
+def test_loses_a_peer(make_config):
+    with make_config(2) as cfg:
+        cfg.disconnect(1)
+        give_jobs(cfg)
+        cfg.fail("for another reason")
+
 def test_crashes(make_config):
     with make_config(2) as cfg:
         cfg.sleep(0.5)
@@ -254,6 +260,20 @@ LOOPS = {
         SET,
         r"it has had work at jobs.py:\d+ .* no set\(\) woke",
     ),
+    "a list from a library": (
+        """
+        def work(self):
+            while True:
+                self.event.wait()  # waits
+                self.event.clear()
+                with self.mu:
+                    jobs, self.done = reversed(range(self.done, self.added)), self.added
+                for job in jobs:
+                    self.box.put(job)
+        """,
+        SET,
+        "it has had work at",
+    ),
     "a Queue": (
         """
         def work(self):
@@ -342,6 +362,40 @@ def test_timeout_in_place_of_a_signal_is_named_if_the_test_is_too_slow(tmp_path)
     assert jobs.matches(r"^server 0 work waits at @waits .*\(@changes\)", jobs.explanation("test_is_slow").causes[0])
 
 
+def test_item_that_the_condition_reads_is_blamed(tmp_path):
+    loop = """
+        def work(self):
+            with self.mu:
+                self.marks = [0, 0]
+                self.changed.wait_for(lambda: self.marks[0])
+                self.done = 2
+
+        def signal(self):
+            self.marks[0] = 5  # mine
+            self.marks[1] = 7
+        """
+    jobs = Jobs(tmp_path, loop)
+    assert jobs.matches(r"signal \(@mine\) changed marks", jobs.explanation().causes[0])
+
+
+@pytest.mark.parametrize(("test", "kinds"), [("test_checks", ("lost wake-up",)), ("test_loses_a_peer", ())])
+def test_heartbeats_excuse_a_sender_unless_its_peer_answers_and_the_test_fails(tmp_path, test, kinds):
+    loops = """
+        def work(self):
+            while True:
+                with self.mu:
+                    self.changed.wait_for(lambda: self.left)
+                self.ping()
+
+        def work_regularly(self):
+            while not self.event.wait(0.1):
+                self.peers[1].Call("Server.Ping", Empty(), Empty())
+        """
+    jobs = Jobs(tmp_path, loops)
+    assert jobs.explanation(test).kinds == kinds
+    assert jobs.inspection() == Inspection()
+
+
 HARMLESS = {
     "it would only end": """
         def work(self):
@@ -375,9 +429,10 @@ HARMLESS = {
         """,
     "another thread does its work": """
         def work(self):
-            with self.mu:
-                self.changed.wait_for(lambda: self.added)
-            self.ping()
+            while True:
+                with self.mu:
+                    self.changed.wait_for(lambda: self.added)
+                self.ping()
 
         def work_regularly(self):
             while not self.event.wait(0.1):
