@@ -216,8 +216,12 @@ def message_of(e: BaseException) -> str:
         first_line = str(e).partition("\n")[0]
     except Exception:  # the solution's own class may raise anything
         first_line = ""
-    if type(e) is AssertionError and not e.args and (frames := traceback.extract_tb(e.__traceback__, -1)):
-        first_line = frames[0].line or ""  # pytest adds the values only in files of tests
+    if type(e) is AssertionError and (frames := traceback.extract_tb(e.__traceback__, -1)):
+        statement = frames[0].line or ""
+        if not e.args:  # pytest adds the values only in files of tests
+            first_line = statement
+        elif first_line.startswith("assert ") and statement.startswith("assert ") and statement != first_line:
+            first_line += f", in `{statement}`"
     named = hasattr(e, "cause") or isinstance(e, pytest.fail.Exception) or first_line.startswith(type(e).__name__)
     return shown(first_line if named else f"{type(e).__name__}: {first_line}")
 

@@ -190,7 +190,7 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
             expected = _describe_catch(bug, records)
             print(f"{bug.name.ljust(width)}{rates}{share:7.0%}  {contradiction or expected}{most_frequent}")
             wrong += contradiction != ""
-    print(f"\n{wrong} results contradict the gallery" if wrong else "\nall as the gallery says")
+    print(f"\n{wrong} results contradict the gallery" if wrong else "\nevery result is as expected")
     return 1 if wrong else 0
 
 

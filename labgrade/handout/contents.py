@@ -89,10 +89,16 @@ class Handout:
         elif not self.harness:
             contents.append("without the tests of the harness")
         solution = destination / self.syllabus.piece.main_file
-        return [
+        lines = [
             f"{destination}: the lab for students, with {', '.join(contents)}",
             f"students write {solution}; all tests fail until then. Try it there: pytest -m {first} --sim",
         ]
+        graded = [part for part in self.parts if part in self.names.values()]
+        if graded and graded[-1] != last and not self.part:
+            lines.append(
+                f"the policy grades nothing after {graded[-1]}; --part {graded[-1]} leaves out the later parts"
+            )
+        return lines
 
     def update(self, destination: Path) -> list[str]:
         """Update a student's folder to this lab and return lines that describe the changes. Raises GradingError."""

@@ -194,7 +194,7 @@ def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
         return question
     students = graded_class.matches.students.get(s.name, ())
-    if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students)):
+    if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
         return question
     if s.undecided:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"

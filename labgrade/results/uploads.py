@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -68,7 +69,7 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
         existing = [file for file in optional if file.exists()]
         uploads, by_hand = _write_scores(out, results)
         agenda = Agenda(
-            questions=[*matches.questions, *_questions(results), *by_hand],
+            questions=[*matches.questions, *_questions(out, results), *by_hand],
             to_contact=ungraded_submissions(grades, matches),
             missing=missing_submissions(results.roster, matches, results.grading.syllabus.piece, results.excused),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
@@ -179,7 +180,7 @@ def _write_feedback(out: Path, results: ClassResults) -> list[str]:
     return lines
 
 
-def _questions(results: ClassResults) -> Iterator[str]:
+def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
     if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
@@ -192,5 +193,5 @@ def _questions(results: ClassResults) -> Iterator[str]:
         yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
         settled = [results.submissions[name] for name, g in results.grades.items() if not g.withheld]
-        yield from questions_about_lateness(settled, results.matches)
+        yield from questions_about_lateness(settled, results.matches, shlex.quote(str(out)))
     yield from questions_about_groups(results.submissions.values(), results.matches)

@@ -23,7 +23,7 @@ from labgrade.students.roster_dates import misses
 from labgrade.submissions.submission import Submission, Timing
 from labrpc.harness.wording import listed
 
-DECIDE = "`return --late NAME` or `--on-time NAME`"
+DECIDE = "`return {out} --on-time NAME` or `--late NAME`"
 NEWER_FILE = "{} came after the class list, which tells who was late: pass a current one to `return`"
 NEWER_ATTEMPT = (
     "the files of {} came in time, but the class list has a late attempt now. Download the submissions again and "
@@ -101,15 +101,16 @@ def _is_later_attempt(told: Timing, known: Timing | None) -> bool:
     return known is not None and told.late and not known.late and not (told.time and told.time == known.time)
 
 
-def why_lateness_is_open(s: Submission, students: Sequence[Student]) -> str:
+def why_lateness_is_open(s: Submission, students: Sequence[Student], out: str) -> str:
     """The question that holds back a score because the class list cannot tell its lateness; "" if there is none."""
     if s.decisions.late is not None or _known_timing(s, students) or _told_timing(s, students):
         return ""
+    decide = DECIDE.format(out=out)
     if _is_reopened(students):
-        return f"the attempt was reopened, so the class list does not tell when the files came. Decide with {DECIDE}"
+        return f"the attempt was reopened, so the class list does not tell when the files came. Decide with {decide}"
     if s.receipt and any(student.submission for student in students):
         return (
-            f"the class list is about another attempt. Download it and the submissions again, or decide with {DECIDE}"
+            f"the class list is about another attempt. Download it and the submissions again, or decide with {decide}"
         )
     if s.receipt and s.receipt.time and any(student.has_due_date for student in students):
         return (
@@ -119,17 +120,17 @@ def why_lateness_is_open(s: Submission, students: Sequence[Student]) -> str:
     return ""
 
 
-def questions_about_lateness(submissions: Iterable[Submission], matches: Matches) -> Iterator[str]:
+def questions_about_lateness(submissions: Iterable[Submission], matches: Matches, out: str) -> Iterator[str]:
     """Ask about submissions whose lateness the class list contradicts, or cannot know. They keep their scores."""
     names = defaultdict(list)  # by the question
     for s in (s for s in submissions if s.decisions.late is None):
         students = matches.students.get(s.name, ())
         is_decided = s.known_timing and s.known_timing.is_decided
         if s.late and not is_decided and (doubt := _reason_to_be_in_time(s, students)):
-            yield f"{s.name} counts as late, but {doubt}: decide with `return --on-time NAME` or `--late NAME`"
+            yield f"{s.name} counts as late, but {doubt}: decide with {DECIDE.format(out=out)}"
         elif question := _question_about_list(s, students):
             names[question].append(s.name)
-    yield from (question.format(listed(asked)) for question, asked in names.items())
+    yield from (question.format(listed(asked), out=out) for question, asked in names.items())
 
 
 def _question_about_list(s: Submission, students: Sequence[Student]) -> str:

@@ -15,6 +15,8 @@ All points are on the scale of the class list, if it has one, as they are in the
 from __future__ import annotations
 
 import contextlib
+import os
+import re
 import shutil
 import statistics
 from collections.abc import Mapping, Sequence
@@ -32,6 +34,7 @@ from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
 
 MAX_LOG = 30_000  # characters of a log that a page has
+RELATIVE_FOLDER = r"\.\./[\w./-]{0,200}"  # as seen from a worker's folder
 BINS = 10  # of the distribution of scores
 
 
@@ -57,7 +60,8 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
     """Write the pages of all submissions and of the class, with names and without. Raises OSError and GradingError."""
     grades = list(map(on_class_scale, grades))
     for g in grades:
-        replace_file(out / g.name / "feedback.html", _feedback(g, grading, _logs_and_pictures(g, out / g.name)))
+        files = _logs_and_pictures(g, out / g.name, grading)
+        replace_file(out / g.name / "feedback.html", _feedback(g, grading, files))
     replace_file(out / "index.html", _class_page(grades, grading, agenda))
     anonymous = out / "anonymous"
     shutil.rmtree(anonymous, ignore_errors=True)
@@ -80,15 +84,25 @@ def _title(g: Grade) -> str:
     return g.names or (g.student if platform_called(g.platform).keeps_full_names else "") or g.name
 
 
-def _logs_and_pictures(g: Grade, folder: Path) -> dict[str, str]:
+def _logs_and_pictures(g: Grade, folder: Path, grading: Grading) -> dict[str, str]:
     """The text of the files that a grade's failures name, by these names. Files that cannot be read are left out."""
     files = {}
     for failure in (failure for t in g.tests for failure in t.failures):
         for name in filter(None, (failure.log, failure.picture)):
             with contextlib.suppress(OSError):
-                text = (folder / name).read_text(encoding="utf-8", errors="replace")
+                text = _with_students_paths((folder / name).read_text(encoding="utf-8", errors="replace"), grading)
                 files[name] = cut(text, MAX_LOG) if name == failure.log else text
     return files
+
+
+def _with_students_paths(text: str, grading: Grading) -> str:
+    """Name the files of tests as a handout does, and not by their place on the grader's machine."""
+    folder = "" if grading.lab else "tests/"
+    of_labs = (lab.tests / part.file for lab in grading.syllabus.labs for part in lab.parts)
+    for test in (*of_labs, *map(Path, grading.tests)):
+        places = [re.escape(str(test.parent)), re.escape(os.path.realpath(test.parent)), RELATIVE_FOLDER]
+        text = re.sub(f"({'|'.join(places)})/(?={re.escape(test.name)})", folder, text)
+    return text
 
 
 def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None) -> bytes:
@@ -106,7 +120,7 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         agenda=agenda,
         grades=grades,
         tests=tests,
-        median=statistics.median(scores) if scores else None,
+        median=round(statistics.median(scores), 2) if scores else None,
         without_score=len(grades) - len(scores),
         max_score=max_score,
         histogram=_histogram(scores, max_score or 1.0),

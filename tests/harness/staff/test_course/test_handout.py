@@ -215,6 +215,12 @@ def test_handout_rejects_an_existing_folder(tmp_path: Path) -> None:
     assert result.stderr.startswith("labgrade: ")
 
 
+def test_handout_says_how_to_leave_out_parts_that_are_not_graded(tmp_path, capsys):
+    (tmp_path / "policy.toml").write_text('[tool.labgrade]\nparts = "2A"\n')
+    assert main(["handout", str(tmp_path / "lab"), "--policy", str(tmp_path / "policy.toml")]) == 0
+    assert "the policy grades nothing after 2A; --part 2A leaves out" in capsys.readouterr().out
+
+
 def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text("# mine\n")
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestReElection2A = 25}\n')

@@ -113,7 +113,7 @@ def test_grader_asks_about_lateness_after_going_back_to_a_punctual_attempt(cours
     course.write("in/bosada_12_9001_raft.py", PASSES)
     course.write("in/bosada_LATE_12_9500_raft-1.py", FAILS)
     assert "questions" not in course.grade()
-    assert "decide with `return --on-time NAME`" in course.run("regrade", "out", "12", "--file", "raft.py")
+    assert "decide with `return out --on-time NAME`" in course.run("regrade", "out", "12", "--file", "raft.py")
     assert "questions" not in course.run("return", "out", "--on-time", "12")
     assert course.upload("canvas.csv") == {"bosada": "10"}
 

@@ -173,6 +173,22 @@ def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) 
     assert [(test["test"], test["score"]) for test in grades_of(course.out)["ann"]["tests"]] == [("TestTerm3A", 10)]
 
 
+@needs_sandbox
+def test_feedback_names_a_failed_assert_and_the_file_as_students_have_it(tmp_path: Path) -> None:
+    (tmp_path / "test_mine.py").write_text(
+        'import pytest\npytestmark = getattr(pytest.mark, "2A")\n'
+        "def TestSize2A(make_config):\n    with make_config(3) as cfg:\n        assert cfg.n == 4\n"
+    )
+    file = written(tmp_path, 'parts = "2A"\ntests = ["test_mine.py"]\nmode = "sim"\ntrials = 1\nseed = 1')
+    course = Course(tmp_path)
+    course.hand_in("ann.py", GOOD)
+    main(["grade", f"{course.folder}/ann.py", "--out", str(course.out), "--policy", str(file)])
+    page = (course.out / "ann/feedback.html").read_text()
+    assert "AssertionError: assert 3 == 4, in `assert cfg.n == 4`" in page
+    assert "tests/test_mine.py:5" in page
+    assert f"{tmp_path.name}/test_mine.py" not in page
+
+
 def test_confirm_key_adds_trials(tmp_path: Path) -> None:
     grading = read(written(tmp_path, "trials = 50\nconfirm = 3"))
     assert grading.all_trials == grading.scoring.trials == 53
