@@ -36,7 +36,7 @@ UNKNOWN: Any = object()
 
 _DATA = (*PLAIN, list, tuple, dict, defaultdict, set, frozenset, deque, range, slice)
 _PURE_FUNCTIONS = (abs, all, any, bool, enumerate, int, len, list, max, min, range, sorted, sum, tuple)
-_VIEWS = (enumerate, type({}.items()), type({}.keys()), type({}.values()))
+_VIEWS: tuple[type, ...] = (enumerate, type({}.items()), type({}.keys()), type({}.values()))
 _PURE_METHODS = {"copy", "get", "items", "keys", "values"}  # of the containers in _DATA
 _WAITS = {"wait", "wait_for", "get"}
 _EFFECTS = {"Call", "put", "start", "submit"}  # also inside an expression
