@@ -55,8 +55,9 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
     try:
         with scratch_folder() as scratch:
-            write_autograder(scratch / "lab")
-            copy_files(grading.course_files(), scratch / "course")
+            lab = scratch / "lab"
+            write_autograder(lab)
+            copy_files(grading.course_files(), scratch / "course")  # only for the check
             check_not_revealed(grading, scratch, "the autograder")
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
                 for name in ("setup.sh", "run_autograder"):
@@ -66,7 +67,9 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
                 policy = asdict(grading.without_solutions().moved_to(Path()))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
                 whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
-                for path in sorted(path for path in scratch.rglob("*") if path.is_file()):
+                for name, path in grading.course_files().items():
+                    whole.write(path, f"course/{name}")
+                for path in sorted(path for path in lab.rglob("*") if path.is_file()):
                     whole.write(path, path.relative_to(scratch))
     except OSError as e:
         raise GradingError(f"{e.filename or file}: {e.strerror or e}") from None
