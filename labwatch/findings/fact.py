@@ -20,7 +20,7 @@ class Fact:
     time: float
     owner: Owner | str | None  # a clerk is named after its client, as in the failure's message
     text: str
-    stack: Sequence[Line] = ()
+    stack: tuple[Line, ...] = ()
     position: float = math.inf  # among the recorded changes, which orders facts of the same time
     heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
     callers: int = 1  # that are named
@@ -68,7 +68,7 @@ def first_facts(facts: Iterable[Fact]) -> list[Fact]:
     chosen: dict[object, Fact] = {}
     seen: list[tuple[float, Sequence[Line]]] = []
     for fact in dict.fromkeys(facts):
-        key = (fact.time, fact.owner, tuple(fact.stack)) if fact.stack else fact
+        key = (fact.time, fact.owner, fact.stack) if fact.stack else fact
         if fact.position != math.inf and any((fact.position, stack) in seen for stack in (fact.stack, ())):
             continue  # the same change or decision, in other words
         seen.append((fact.position, fact.stack))

@@ -30,9 +30,9 @@ class WrongStep:
     has_effect: bool = True  # whether the run went on in a way that lets the step explain a failure
 
     @property
-    def stack(self) -> Sequence[Line]:
+    def stack(self) -> tuple[Line, ...]:
         """The blamed line and its callers."""
         if self.change and self.change.origin.stack:
             return self.change.origin.stack
         line = self.decision.line if self.decision else self.line
-        return [line] if line else []
+        return (line,) if line else ()

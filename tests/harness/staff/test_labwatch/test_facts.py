@@ -112,7 +112,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "            reply.Success = True\n            if prev + len(entries) < self.lastIndex():\n"
         f"                self.setFrom(prev + len(entries) + 1, []){MARK}\n",
         "TestUnreliableAgree2C",
-        r"got AppendEntries.*\n.*tape: \d+ -> \d+ items, removes .*  in setFrom .* from AppendEntries \(@\)",
+        r"tape: \d+ -> \d+ items, removes .*  in setFrom .* from AppendEntries \(@\)(.*\n)+.*got AppendEntries",
     ),
     "a lost term": (
         "self.currentTerm = d.Decode(int)",
