@@ -126,8 +126,12 @@ def _confirm_match(instances: Sequence[Instance], variables: Variables) -> list[
 
 
 def _counts_like_messages(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """No index is above the highest one that the server ever sends."""
-    highest = max((call.args.lastincludedindex or call.last for call in instance.sent), default=0)
+    """No index is above the highest one that the server ever sends, or that Start returns."""
+    history = instance.history
+    before_first = min((call.previous or 0 for call in history.calls_of("append")), default=0)  # 0, or -1
+    indices = [call.args.lastincludedindex or call.last for call in instance.sent]
+    indices += [(took.index or 0) + before_first for took in history.accepted if took.server == instance.me]
+    highest = max(indices, default=0)
     return (peer is not None and index <= highest for _, peer, index in _rises(instance, track))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 from labrpc.harness.wording import time_of
@@ -21,7 +21,9 @@ T = TypeVar("T")
 
 def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
     """A candidate may ask for votes while it saves its own one, but it must have saved that before it leads."""
-    if _saves_ahead(server, "vote") or not _saves_contain_votes(server):
+    if all(_follows_a_save(each, c) for each in server.others for c in each.vote.changes):
+        return  # a single line tells nothing, because a voter has usually just saved the new term
+    if not _saves_contain_votes(server):
         return
     uses: list[tuple[j.Event, int, str, Certainty]] = []
     uses += [(ended, call.term, "granted its vote", "proved") for call, _, ended in server.grants]
@@ -36,8 +38,8 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
             continue
         if _saved(server, server.vote, event) != vote:
             kind, change = "vote not saved", server.vote.last_change(event)
-        elif _saved(server, server.term, event) < term and not _saves_ahead(server, "term"):
-            kind, change = "term not saved", server.term.last_change(event)
+        elif change := _unsaved_term(server, term, event):
+            kind = "term not saved"
         else:
             continue
         yield _unsaved(kind, server, f"{act} in term {term}", event, change, certainty)
@@ -45,36 +47,41 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
 
 def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
     """A follower saves entries before it acknowledges them, and a leader before it counts its own copy."""
-    if _saves_ahead(server, "log"):
-        return
     uses: list[tuple[j.Event, int, str]] = []
     if not _successes_say_more(server):
         accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
         uses += [(ended, call.last, "acknowledged") for call, _, ended in accepted if call.entries]
     for edit in server.commit.edits:
-        event, term = server.event_before(edit.change), server.term.after(edit.change)
+        event, term = _event_after(edit.change), server.term.after(edit.change)
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
         if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):
             uses.append((event, edit.after, "committed"))
     for event, index, act in uses:
         log, saved = server.log.at(event), _saved(server, server.log, event)
-        if log and saved and log.term(index) is not None and not saved.has(index, log):
-            yield _unsaved("entry not saved", server, f"{act} entry {index}", event, _adding(server, index, log, event))
+        if not log or not saved or log.term(index) is None or saved.has(index, log):
+            continue
+        change = _adding(server, index, log, event)
+        if change and not _is_saved_ahead(server, change, lambda each: each.log):
+            yield _unsaved("entry not saved", server, f"{act} entry {index}", event, change)
 
 
 def term_is_saved(server: Instance) -> Iterator[WrongStep]:
     """A handler saves the term that it adopts before it replies. Only a vote or entries make this unsafe."""
-    if _saves_ahead(server, "term"):
-        return
     for exchange in server.handled:
         call, _, ended = exchange
-        if server.term.at(ended) != call.term or _saved(server, server.term, ended) >= call.term:
-            continue
-        change = server.term.last_change(ended)
+        change = _unsaved_term(server, call.term, ended)
         relies = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
-        if relies or (change and server.state.step_of[change].handling is call):
+        if change and (relies or server.state.step_of[change].handling is call):
             act = f"answered {call.sent.method_name} in term {call.term}"
             yield _unsaved("term not saved", server, act, ended, change, "proved" if relies else "warning")
+
+
+def _unsaved_term(server: Instance, term: int, event: j.Event) -> Change | None:
+    """The change that has brought a server into a term, if it is in this term at an event and has not saved it."""
+    if server.term.at(event) != term or _saved(server, server.term, event) >= term:
+        return None
+    change = server.term.last_change(event)
+    return change if change and not _is_saved_ahead(server, change, lambda each: each.term) else None
 
 
 def _unsaved(
@@ -101,7 +108,7 @@ def _saved(server: Instance, track: Track[T], event: j.Event) -> T:
 
 
 def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
-    return any(event.number < saved.number and saved.time <= event.time + seconds for saved in server.saves)
+    return any(event.number <= saved.number and saved.time <= event.time + seconds for saved in server.saves)
 
 
 def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
@@ -122,17 +129,24 @@ def _successes_say_more(server: Instance) -> bool:
     return len({repr([(call.reply.sent or {}).get(name) for name, _ in call.method.reply.own]) for call in calls}) > 1
 
 
-def _saves_ahead(server: Instance, name: str) -> bool:
-    """Whether this Raft saves a new value first and assigns it then, so that its fields do not show what is saved."""
-    origins = server.state.recording.origins
-    for other in server.others:
-        track: Track[Any] = getattr(other, name)
-        for edit in track.edits:
-            change = edit.changes[0]
-            saved = other.last_save(j.Event(change.origin.event + 1, change.time))
-            if not saved or origins[saved.number].ident != change.origin.ident or change.time > saved.time + MAX_STEP:
-                return False
-    return True
+def _is_saved_ahead(server: Instance, change: Change, track_of: Callable[[Instance], Track[Any]]) -> bool:
+    """Whether a change's line always runs right after a Save, which may then contain the value that it assigns."""
+    place = change.origin.stack[:2]
+    changes = ((each, c) for each in server.others for c in track_of(each).changes if c.origin.stack[:2] == place)
+    return all(_follows_a_save(each, c) for each, c in changes)
+
+
+def _follows_a_save(server: Instance, change: Change) -> bool:
+    saved = server.last_save(_event_after(change))
+    if saved is None:
+        return False
+    is_own = server.state.recording.origins[saved.number].ident == change.origin.ident
+    return is_own and change.time <= saved.time + MAX_STEP
+
+
+def _event_after(change: Change) -> j.Event:
+    """A stand-in for the next event, at the time of the change."""
+    return j.Event(change.origin.event + 1, change.time)
 
 
 def _saves_contain_votes(server: Instance) -> bool:

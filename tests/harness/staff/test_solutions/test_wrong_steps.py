@@ -265,6 +265,17 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
         },
         "vote role log match commit",
     ),
+    "saves a follower's entries before it assigns them, and a leader's when it commits": (
+        {
+            "    def persist(self):\n": "    def persist(self, log=None):\n",
+            "e.Encode(self.log)": "e.Encode(log or self.log)",
+            "command))\n            self.persist()": "command))",
+            "            self.commitIndex = majority": "            self.persist()\n            self.commitIndex = majority",
+            "args.Entries)\n            self.persist()\n": "args.Entries)\n",
+            STORE: f"self.persist(self.log[:i] + entries[i - prev - 1 :])\n                {STORE}",
+        },
+        "vote role log match commit",
+    ),
     "saves no vote, and does not vote in a restored term": (
         {"        e.Encode(self.votedFor)\n": "", RESTORE: RESTORE.replace("d.Decode(int), d.Decode(int)", "d.Decode(int), me"), f"{GRANT}\n                self.persist()": GRANT},
         "vote role log match commit",

@@ -9,6 +9,7 @@ Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Rate: 100%
 Cause: reused reply
 Cause: commits too early
+Cause: matchIndex too high
 """
 
 import _plain as plain
