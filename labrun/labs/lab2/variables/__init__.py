@@ -1,7 +1,7 @@
 """Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
 
 Facts, diagnoses and the picture use this result; the picture also needs the parts of the log (`log_layout`).
-A wrong result only leads to less helpful explanations, because none says which of the paper's variables a field is.
+A wrong result only leads to less helpful explanations. The invariants (`steps`) confirm a field before they trust it.
 """
 
 from __future__ import annotations
@@ -64,9 +64,15 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
         if name == "role":  # `state` may be an object with all other variables
             likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
         scores = +behaviour.scores[name] if behaviour else Counter[Variable]()
+        if likely:  # a mistake can make a field behave like another variable, such as matchIndex like nextIndex
+            scores = Counter({field: n for field, n in scores.items() if field in likely or not _has_usual_name(field)})
         candidates = [*sorted(scores, key=lambda field: (field not in likely, -scores[field])), *likely]
         found[name] = next((field for field in candidates if field not in found.values()), ())
     return found
+
+
+def _has_usual_name(field: Variable) -> bool:
+    return any(re.fullmatch(pattern, plainly(field[-1])) for pattern in USUAL_NAMES.values())
 
 
 def is_field(node: ast.AST) -> bool:
