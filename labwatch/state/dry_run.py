@@ -34,7 +34,9 @@ MAX_ITEMS = 20  # of a loop or a comprehension
 
 UNKNOWN: Any = object()
 
-_DATA = (*PLAIN, list, tuple, dict, defaultdict, set, frozenset, deque, range, slice)
+_CONTAINERS = (list, tuple, dict, defaultdict, set, frozenset, deque)
+_DATA = (*PLAIN, *_CONTAINERS, range, slice)
+_COMPARISONS = {"__bool__", "__eq__", "__ge__", "__gt__", "__hash__", "__le__", "__lt__", "__ne__"}
 _PURE_FUNCTIONS = (abs, all, any, bool, enumerate, int, len, list, max, min, range, sorted, sum, tuple)
 _VIEWS: tuple[type, ...] = (enumerate, type({}.items()), type({}.keys()), type({}.values()))
 _PURE_METHODS = {"copy", "get", "items", "keys", "values"}  # of the containers in _DATA
@@ -435,7 +437,14 @@ def _look_up(name: str, scope: _Scope) -> Any:
 
 
 def _is_data(value: object) -> bool:
-    return type(value) in _DATA or isinstance(value, Enum)
+    return type(value) in _DATA or (isinstance(value, Enum) and _COMPARISONS.isdisjoint(vars(type(value))))
+
+
+def _has_only_data(value: Any) -> bool:
+    """Whether comparing or hashing a value runs no code of the solution."""
+    if type(value) not in _CONTAINERS:
+        return _is_data(value)
+    return all(map(_has_only_data, value.items() if isinstance(value, dict) else value))
 
 
 def _item(container: Any, key: Any) -> Any:
@@ -445,15 +454,16 @@ def _item(container: Any, key: Any) -> Any:
 def _operate(op: ast.AST, *operands: Any) -> Any:
     if isinstance(op, ast.Is | ast.IsNot) and all(operand is not UNKNOWN for operand in operands):
         return _OPERATORS[type(op)](*operands)
+    if isinstance(op, ast.In | ast.NotIn) and type(operands[1]) in (dict, defaultdict):
+        operands = operands[0], tuple(operands[1])  # the values may be the solution's objects
     return _apply(_OPERATORS.get(type(op)), *operands)
 
 
 def _apply(function: Any, *arguments: Any) -> Any:
     """Call a function without effects, if its arguments are known data. Return UNKNOWN if it fails."""
-    for argument in arguments:
-        parts = argument[-MAX_ITEMS - 1 :] if type(argument) in (list, tuple) else ()
-        if not _is_data(argument) or any(part is UNKNOWN for part in parts):
-            return UNKNOWN
+    is_shallow = function in (_item, bool, enumerate, len, list, tuple)  # these compare no part of a container
+    if not all(_is_data(each) if is_shallow and not n else _has_only_data(each) for n, each in enumerate(arguments)):
+        return UNKNOWN
     try:
         result = function(*arguments)
         return list(result) if type(result) in _VIEWS else result
