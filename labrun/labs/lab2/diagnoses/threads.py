@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import bisect
+import functools
+import statistics
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -99,25 +101,35 @@ def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
 def _silences(trial: TrialIndex) -> list[tuple[RaftCall, int, float]]:
     """AppendEntries during which the leader sent nothing for unusually long, a connected follower, and until when (s).
 
-    No server had received a newer term by then.
+    A leader that pauses as long when its Call has returned does not wait for that Call.
     """
-    found = []
+    pauses = _pauses(trial)
+    idle = [until - call.returned for call, until in pauses if call.returned and until - call.returned > WAKE_UP_TIME]
     usual = min((interval for _, interval in intervals(trial.heartbeats())), default=0.0)
-    pause = max(REACTION_TIME, 2 * usual)
+    if not idle and not usual:  # nothing shows how often this Raft sends
+        return []
+    too_long = max(REACTION_TIME, 2 * usual, 2 * statistics.median(idle or [0.0]))
+    found = []
+    for call, end in pauses:
+        server, since, until = call.sent.server, call.sent.time, min(end, call.returned or end)
+        if until - since > too_long:
+            for other in sorted(trial.servers.keys() - {server, call.sent.to}):
+                if all(trial.servers[s].was_connected(since, until) for s in (server, other)):
+                    found.append((call, other, until))
+    return found
+
+
+def _pauses(trial: TrialIndex) -> list[tuple[RaftCall, float]]:
+    """Each AppendEntries, and when (s) its server sent the next one, unless a newer term had reached a server first."""
     terms: dict[int, float] = {}  # when the first request of each reached a server, s
     for call, began in trial.received(*HANDLERS):
         terms.setdefault(call.term, began.time)
+    over = functools.cache(lambda term: min((time for newer, time in terms.items() if newer > term), default=trial.end))
+    found = []
     following: dict[int, float] = {}  # by server: when it sent the next AppendEntries, s
     for call in reversed(list(trial.calls_of("append"))):
-        server, since = call.sent.server, call.sent.time
-        until = min(following.get(server, trial.end), call.returned or trial.end)
-        following[server] = since
-        if until - since > pause:
-            until = min([until, *(time for term, time in terms.items() if term > call.term)])
-            for other in trial.servers.keys() - {server, call.sent.to}:
-                connected = all(trial.servers[s].was_connected(since, until) for s in (server, other))
-                if connected and until - since > pause:
-                    found.append((call, other, until))
+        found.append((call, min(following.get(call.sent.server, trial.end), over(call.term))))
+        following[call.sent.server] = call.sent.time
     return found[::-1]
 
 

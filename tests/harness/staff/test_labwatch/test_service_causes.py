@@ -92,7 +92,7 @@ MISTAKES = {
     ),
     "is never woken": (
         {", POLL)": ")", "            self.done[op.Client] = op.Number\n            self.applied.notify_all()\n": "            self.done[op.Client] = op.Number\n"},
-        "TestBasic3A", r"has waited at server.py:\d+ for .* though its entry \d+ came out of applyCh",
+        "TestBasic3A", r"^service \d PutAppend waits at server.py:\d+, in commit, although .* changed done, and no notify woke",
     ),
     "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"its service has not read applyCh since"),
     "takes its lock twice": (
@@ -145,6 +145,12 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
         if [bool(re.search(said, cause)) for cause in found.causes] == [True]:
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
+
+
+def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
+    changes, test, _ = MISTAKES["is never woken"]
+    (cause,) = diagnose(changed_service(tmp_path, changes), test, seed=1, recorded=False).causes
+    assert re.search(r"has waited at server.py:\d+ for .* though its entry \d+ came out of applyCh", cause)
 
 
 @pytest.mark.release

@@ -8,6 +8,8 @@ import textwrap
 import pytest
 
 from conftest import REPOSITORY
+from labrun.labs.lab2.diagnoses.threads import waits_for_a_call
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.own import own_lab_in
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
@@ -15,6 +17,9 @@ from labrun.trials.evidence import explain
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
+from labwatch.findings.evidence import Evidence
+from labwatch.source import Source
+from staff.support.fake_raft_trial import FakeTrial, PlainReply, appending
 from staff.support.paths import SOLUTIONS
 from staff.support.virtual_trials import inspected
 from staff.tools.check_causes import diagnose
@@ -448,6 +453,20 @@ HARMLESS = {
             with self.mu:
                 self.changed.wait_for(lambda: self.count() and self.added)
         """,
+    "its condition compares the solution's objects": """
+        def __lt__(self, other):
+            with self.other:
+                self.calls += 1
+
+        def work(self):
+            with self.mu:
+                self.changed.wait_for(lambda: min([self, self]) and self.calls > 1)
+                self.done = 1
+
+        def Add(self):
+            time.sleep(0.1)
+            assert self.calls == 1
+        """,
     "its work depends on something unknown": """
         def work(self):
             with self.mu:
@@ -621,6 +640,21 @@ def test_leader_that_commits_without_notify_is_told_so(tmp_path):
     raft = changed_raft(tmp_path, REPOSITORY / "raft/raft.py", f"{commit}            self.applying.notify()\n", commit)
     (cause,) = diagnose(raft, "TestBasicAgree2B", seed=1).causes
     assert re.match(r"server \d applier waits at .* advanceCommitIndex \(myraft.py:\d+\) changed commitIndex", cause)
+
+
+@pytest.mark.parametrize(("earlier_pauses", "waits"), [([0.1, 0.1], True), ([0.5, 0.5], False), ([], False)])
+def test_silent_leader_waits_for_its_call_only_if_it_otherwise_pauses_less(earlier_pauses, waits):
+    """With rare heartbeats, a newer term deposes each leader before its second heartbeat."""
+    trial = FakeTrial()
+    for server in range(3):
+        trial.journal.connected(server, True)
+    for term, pause in enumerate(earlier_pauses, 1):
+        trial.append(0, 1, term)
+        trial.now += pause
+    trial.send(0, 2, appending(0, 3), PlainReply)
+    trial.now += 0.5
+    trial.append(1, 0, 4)
+    assert any(waits_for_a_call(TrialIndex(Evidence(trial.journal, Source([]))))) is waits
 
 
 @pytest.mark.release
