@@ -384,10 +384,10 @@ def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
 
 def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
     lab.pytester.makeconftest(
-        "import labrun.items.trial_report as module\n"
+        "import labrun.items.trial_report as module, labwatch.views.text_timeline as timeline\n"
         "def full(*args): raise OSError(28, 'No space left on device')\n"
         "def odd(*args, **kwargs): raise ZeroDivisionError\n"
-        "module.TrialReport._write_journal, module.columns = full, odd\n"
+        "module.TrialReport._write_journal, timeline.columns = full, odd\n"
     )
     raft = BROKEN / "half_the_votes_are_enough.py"
     args = ("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--columns", "--report", "out")
