@@ -193,6 +193,7 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
         broken_rules=_shown(record.broken_rules),
         unchecked=_shown(record.unchecked),
         causes=_shown(record.causes) if failed else (),
+        facts=_shown(record.facts),
         story="\n".join(shown(line) for line in record.story[:MAX_STORY].splitlines()) if failed else "",
         log=f"{report}/{record.log}" if record.log and LOG.fullmatch(record.log) else None,
         picture=f"{report}/{record.picture}" if record.picture and PICTURE.fullmatch(record.picture) else None,
