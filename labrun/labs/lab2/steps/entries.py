@@ -51,7 +51,7 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
 
 def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
     """The log has lost an entry that its leader has, so nothing conflicts with this entry."""
-    if new.has(old.last, old):
+    if new.has(old.last, old) or (server.completed(server.log, edit.change) or new).has(old.last, old):
         return None  # by Log Matching, the earlier entries are the same, too
     index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has(i, old))
     change = _removal(edit)

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import functools
 import math
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables import Variables
 from labwatch import journal as j
-from labwatch.findings.state_index import StateIndex, Step
+from labwatch.findings.state_index import MAX_STEP, StateIndex, Step
 from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key, Value, parts_of
+
+T = TypeVar("T")
 
 SETTLING_TIME = 0.05  # s in which another critical section or thread may complete a step, for example by saving
 
@@ -151,6 +153,21 @@ class Instance:
     def last_save(self, event: j.Event) -> j.Saved | None:
         count = bisect_left(self.saves, event.number, key=lambda saved: saved.number)
         return self.saves[count - 1] if count else None
+
+    def completed(self, track: Track[T], change: Change) -> T:
+        """A variable's value when a change's thread has finished what it does at once, before any Save.
+
+        A thread that owns the state may still take a small lock for each access.
+        """
+        position = self.state.position
+        saves = (saved.number for saved in self.saves if saved.number > change.origin.event)
+        next_save, value = next(saves, math.inf), track.after(change)
+        for later in track.changes[bisect_right(track.changes, position[change], key=position.__getitem__) :]:
+            is_at_once = later.time < change.time + MAX_STEP and later.origin.event < next_save
+            if later.origin.ident != change.origin.ident or not is_at_once:
+                break
+            value = track.after(later)
+        return value
 
     def event_before(self, change: Change) -> j.Event:
         return self.state.events[change.origin.event]

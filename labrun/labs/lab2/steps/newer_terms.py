@@ -85,7 +85,7 @@ def _stays_below(server: Instance, term: int, until: float) -> bool:
 def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
     """A server may put a reply aside, or drop the reply to a request from an earlier term or role.
 
-    So a reply counts only if its thread has acted on it, or has tested the server's term or role.
+    So a reply counts only if its thread has acted on it, or has tested the term or role and nothing has followed.
     """
     for call in server.sent:
         arrival = call.delivered
@@ -94,7 +94,8 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
         if not _stays_below(server, call.reply_term, arrival.time + SETTLING_TIME):
             continue
         change, decision = _reaction_to(server, call), _test_after(server, arrival)
-        if change or decision:
+        is_lasting = _stays_below(server, call.reply_term, arrival.time + REACTION_TIME)
+        if change or (decision and is_lasting):
             yield WrongStep(
                 "ignores a newer term",
                 f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)}",
@@ -103,7 +104,7 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
                 change=change,
                 decision=decision,
                 certainty="proved" if change else "warning",
-                has_effect=_stays_below(server, call.reply_term, arrival.time + REACTION_TIME),
+                has_effect=is_lasting,
             )
 
 

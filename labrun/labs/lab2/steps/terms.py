@@ -42,7 +42,7 @@ def vote_is_constant(server: Instance) -> Iterator[WrongStep]:
     own = [other for other in server.others if other.me == server.me]
     for edit in server.vote.edits:
         term, event = server.term.before(edit.step.changes[0]), server.event_before(edit.change)
-        if term != server.term.after(edit.step.changes[-1]):
+        if term != server.completed(server.term, edit.step.changes[-1]):
             continue
         votes: list[tuple[int, j.Event]] = []
         votes += [(call.sent.server, ended) for each in own for call, _, ended in each.grants if call.term == term]

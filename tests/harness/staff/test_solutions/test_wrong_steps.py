@@ -313,6 +313,14 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
         },
         "vote role log match commit",
     ),
+    "leaves the replies of an old leader to its ticker": (
+        {
+            "        self.dead = False\n": "        self.dead = False\n        self.newest = 0\n",
+            READ_REPLY: '            if self.state == "leader":\n                self.newest = max(self.newest, reply.Term)\n            if self.state != "leader" or self.currentTerm != args.Term or reply.Term > args.Term:',
+            "                now = time.monotonic()\n": "                now = time.monotonic()\n                if now >= self.heartbeatDue:\n                    self.follow(self.newest)\n",
+        },
+        "vote role log match commit",
+    ),
     "keeps PrevLogIndex for each peer, in a field that behaves like matchIndex": (
         {
             "self.nextIndex = [len(self.log)]": "self.agreed = [len(self.log) - 1]",
@@ -347,6 +355,20 @@ def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, tes
 @pytest.mark.parametrize("raft", [REPOSITORY / "raft/raft.py", *sorted(SOLUTIONS.glob("styles/*.py"))], ids=lambda raft: raft.stem)  # fmt: skip
 def test_correct_raft_has_no_wrong_step(raft, test):
     run, error = record(raft, test)
+    assert (error, wrong_steps(run)) == (None, set())
+
+
+def test_event_loop_may_take_a_lock_for_each_access_to_its_log(tmp_path):
+    take = "        self.take(prev + 1, args.Entries)\n"
+    cut_and_restore = """\
+        with self.small:
+            rest = self.state.Log[1:]
+            del self.state.Log[1:]
+        with self.small:
+            self.state.Log += rest
+"""
+    edits = {take: cut_and_restore + take, "        self.calls = []": "        self.small = threading.Lock()\n        self.calls = []"}  # fmt: skip
+    run, error = record(write(tmp_path, EVENT_LOOP, edits)[0], "TestBasicAgree2B")
     assert (error, wrong_steps(run)) == (None, set())
 
 
