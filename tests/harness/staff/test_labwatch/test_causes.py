@@ -152,7 +152,7 @@ VARIANTS = {
         "        self.log, self.encodedLog = getattr(self, 'older', now)\n        super().persist(*rest)\n"
         "        self.log, self.encodedLog = self.older = now\n        self.older = list(now[0]), now[1][:]\n",
         "TestPersist12C",
-        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, .* see persist \(myraft.py:13\)",
+        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
     ),
     "votes for newer logs only": (
         "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
