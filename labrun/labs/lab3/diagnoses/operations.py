@@ -191,7 +191,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     """
     changes, decisions = _handling(state, server, index)
 
-    # The lines that store strings under keys execute writes. Of their conditions, those that read a field matter most.
+    # The lines that store strings under keys execute writes. Their conditions on stored data matter most.
     stores = (c for c in state.recording.changes if c.owner.part == "service" and _is_store(c))
     guards = {
         (at[:2], needed)
@@ -200,7 +200,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     }
     guarding = [d for d in decisions if (d.line[:2], True) in guards or (d.line[:2], False) in guards]
     blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
-    reading = [d for d in guarding if state.code.variables_read(d.line)]
+    reading = [d for d in guarding if state.describe_values(d.owner, state.code.variables_read(d.line), d.changes)]
     stored = [change for change in changes if _is_store(change)]
     if stored:
         candidates: Iterator[Decision] = (d for d in reversed(reading) if d.changes <= state.position[stored[0]])
