@@ -390,8 +390,9 @@ def test_repeat_command_draws_a_picture_of_any_trial(
 def test_all_records_of_a_long_file_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     todo = [Key("TestInitialElection2A", trial) for trial in range(3)]
     Run(tmp_path / "0001").prepare(Plan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
-    monkeypatch.setattr("labgrade.worker.run_folder.MAX_READ", 500)  # bytes: one record, but not two
     Run(tmp_path / "0001").add_failures(todo[:2], "timeout", "too slow")
+    size = (tmp_path / "0001/ended.jsonl").stat().st_size
+    monkeypatch.setattr("labgrade.worker.run_folder.MAX_READ", size * 3 // 4)  # one record, but not two
     run = Run(tmp_path / "0001")
     assert [record.trial for record in run.new_records()] == [0, 1]
     run.add_failures(todo[2:], "timeout", "too slow")
