@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import functools
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import CodeType, ModuleType
@@ -46,17 +47,23 @@ class TrialRecorder(Recorder):
         return self.following(cast(Part, entry.noun or entry.role), make, entry.method, before)
 
     def compile(self, module: ModuleType, path: str, watched: bool) -> CodeType | None:
-        """The world's compiler. The race detector's hooks are added first, so that it sees no new accesses."""
+        """The world's compiler."""
         if not self._is_solution(path):
             return None
-        tree = ast.parse(Path(path).read_bytes(), path)
-        if watched:
-            from labsim.race.instrument import instrument_tree
-
-            instrument_tree(tree)
-        add_hooks(tree)
         add_builtins(module, self.prepare(module, path))
-        return compile(tree, path, "exec", dont_inherit=True)
+        return _with_hooks(path, Path(path).read_bytes(), watched)
+
+
+@functools.lru_cache(maxsize=64)  # a mistake usually fails many tests
+def _with_hooks(path: str, text: bytes, watched: bool) -> CodeType:
+    """Compile a file for a recording. The race detector's hooks are added first, so that it sees no new accesses."""
+    tree = ast.parse(text, path)
+    if watched:
+        from labsim.race.instrument import instrument_tree
+
+        instrument_tree(tree)
+    add_hooks(tree)
+    return compile(tree, path, "exec", dont_inherit=True)
 
 
 class _LockObserver:

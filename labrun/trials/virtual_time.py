@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 __tracebackhide__ = True
 
 
-MAX_RECORDED_EVENTS = 200_000  # of the scheduler. Recording and examining their changes takes up to about 5 s
+MAX_RECORDED_EVENTS = 200_000  # of the scheduler. Recording and examining their changes takes up to about 15 s
 
 
 class Length(NamedTuple):

@@ -249,7 +249,13 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 }
 
 
-SLOW = ("removed entries", "a cleared vote", "a refused vote", "a wait that returns at once")
+SLOW = (
+    "removed entries",
+    "a cleared vote",
+    "a refused vote",
+    "a wait that returns at once",
+    "a request without its last entry",
+)
 
 
 @pytest.mark.parametrize(
