@@ -23,7 +23,7 @@ def every_wrong_step(trial: TrialIndex) -> Iterator[Finding]:
     for wrong in sorted(_wrong_steps(trial), key=lambda wrong: wrong.certainty != "proved"):
         first.setdefault((wrong.kind, *wrong.stack[:1]), wrong)
     if trial.state is not None:
-        yield from (_finding(wrong, trial.state) for wrong in first.values())
+        yield from (_finding(wrong, trial, trial.state) for wrong in first.values())
 
 
 def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
@@ -36,7 +36,7 @@ def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
         visible = list(earliest(*detectors)(trial))
         wrong = next((wrong for wrong in _wrong_steps(trial) if wrong.has_effect), None)
         if trial.state and wrong and (not visible or wrong.event.time <= visible[0].events[-1].time + MAX_STEP):
-            finding = _finding(wrong, trial.state)
+            finding = _finding(wrong, trial, trial.state)
             facts = [*finding.facts, *(locate(visible[0], trial) if visible else ())]
             yield replace(finding, facts=[replace(facts[0], heading="first wrong step"), *facts[1:]])
         yield from visible
@@ -50,15 +50,16 @@ def _wrong_steps(trial: TrialIndex) -> list[WrongStep]:
     return find_wrong_steps(trial.state, trial, trial.variables, durable=trial.evidence.durable)
 
 
-def _finding(wrong: WrongStep, state: StateIndex[RaftCall]) -> Finding:
+def _finding(wrong: WrongStep, trial: TrialIndex, state: StateIndex[RaftCall]) -> Finding:
     stack = [line for line in wrong.stack if not line.function.startswith("<")] or wrong.stack
+    readers = trial.places.after_call(wrong.ignored_reply)[1:] if wrong.ignored_reply else []
     return Finding(
         wrong.observation,
         wrong.question,
         kind=wrong.kind,
         certainty=wrong.certainty,
         blamed=stack[0] if stack else None,
-        places=[*stack[:2], *wrong.places],
+        places=[*stack[:2], *wrong.places, *readers],
         facts=list(_facts(wrong, state)),
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Exchange, Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch import journal as j
@@ -103,6 +104,7 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
                 event=arrival,
                 change=change,
                 decision=decision,
+                ignored_reply=call.kind if call.kind in HANDLERS else "",
                 certainty="proved" if change else "warning",
                 has_effect=is_lasting,
             )

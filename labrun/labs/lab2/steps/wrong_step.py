@@ -26,6 +26,7 @@ class WrongStep:
     line: Line | None = None  # to blame, if there is neither
     context: Sequence[Change | j.Saved | Fact | None] = ()  # worth showing with the step
     places: Sequence[Line | None] = ()  # further functions to look at
+    ignored_reply: str = ""  # its kind of RPC; the functions that get its term are worth a look, too
     certainty: Certainty = "proved"
     has_effect: bool = True  # whether the run went on in a way that lets the step explain a failure
 
