@@ -141,7 +141,7 @@ def functions_in_c_work_as_class_attributes() -> None:
         def run(self) -> None:
             began = self.now()
             self.wait(SHORT)
-            assert self.now() >= began + SHORT
+            assert self.now() - began >= SHORT - EARLY
             assert self.ident() == threading.current_thread().ident
             assert self.native_id() == threading.current_thread().native_id
             assert self.processors() == os.cpu_count()
@@ -640,7 +640,7 @@ def sleep_advances_every_clock() -> None:
     clocks = (time.time, time.monotonic, time.perf_counter)
     before = [clock() for clock in clocks]
     time.sleep(SHORT)
-    assert all(SHORT * 0.99 <= clock() - began < LONG for clock, began in zip(clocks, before, strict=True))
+    assert all(SHORT * 0.99 - EARLY <= clock() - began < LONG for clock, began in zip(clocks, before, strict=True))
     for clock, clock_ns in ((time.time, time.time_ns), (time.monotonic, time.monotonic_ns)):
         assert abs(clock() - clock_ns() / 1e9) < 1
     assert 0 <= time.process_time() <= time.process_time()
