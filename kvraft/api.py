@@ -69,7 +69,7 @@ _make: MakeRaft | None = None
 def Make(peers: Sequence[ClientEnd], me: int, persister: Persister, applyCh: ApplyCh) -> SnapshotRaft:
     """Make a server of the Raft that the tests run with: the reference Raft, or the one that `--raft` names."""
     if _make is None:
-        raise RuntimeError("kvraft.api.Make works only while StartKVServer runs: make the Raft there")
+        raise RuntimeError("Make works only while StartKVServer or StartServer runs: make the Raft there")
     return _make(peers, me, persister, applyCh)  # type: ignore[return-value]
 
 

@@ -19,12 +19,11 @@ Times are in seconds, unless a name contains ms.
 
 from __future__ import annotations
 
-import functools
 import threading
 import time
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, Self, cast
+from typing import Any, Self
 
 import labrpc
 from labrpc.harness import config as shared
@@ -32,7 +31,7 @@ from labrpc.harness.check_events import Check
 from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE
 from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.instance import Instance, Proxy
+from labrpc.harness.instance import Instance
 from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
@@ -42,7 +41,8 @@ from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
 from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
-from raft._harness.observed_raft import ObservedRaft, check_methods
+from raft._harness.observed_raft import check_methods
+from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.services import Services, equal
 from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft
@@ -101,14 +101,14 @@ class Trial(shared.Trial):
         return super().crash(rf)
 
 
-class Config(shared.Config):
+class Config(shared.Config, RaftGroup):
     """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure.
 
-    kvraft.config has a subclass for the servers of lab 3.
+    kvraft._harness.service_config has a subclass for servers that contain a Raft.
     """
 
     _long_delays = True
-    _callers = (*shared.Config._callers, __name__, "raft._harness.observed_raft", "raft._harness.services")
+    _callers = (*shared.Config._callers, __name__, *CALLERS, "raft._harness.services")
     _trial: Trial
 
     def __init__(self, trial: Trial, n: int, unreliable: bool, snapshot: bool) -> None:
@@ -116,31 +116,13 @@ class Config(shared.Config):
         super().__init__(trial, n, unreliable)
 
     def _prepare(self) -> None:
-        self.rafts: list[Raft | None] = self._proxies  # None while a server is down
+        super()._prepare()
         self.delays = Delays(self.net, self._endnames, self._note)
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._channels: list[ApplyCh] = []
 
     # --- checks ---
-
-    def raft(self, i: int) -> Raft | None:
-        """Return server i's Raft, or None while it is down. For helper threads; the test itself can use `rafts[i]`."""
-        with self._mu:
-            return self.rafts[i]
-
-    def GetState(self, i: int) -> tuple[int, bool]:
-        """Return (currentTerm, isLeader) of server i."""
-        rf = self.rafts[i]
-        assert rf is not None, f"server {i} is down"
-        state = rf.GetState()
-        if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is int and isinstance(state[1], bool):
-            return state
-        raise LabFailure(
-            "GetState must return (currentTerm, isLeader), an int and a bool",
-            f"server {i}: {state!r}",
-            kind="wrong result",
-        )
 
     def checkOneLeader(self) -> int:
         """Wait until a connected server is leader, and return its number. Two leaders in one term fail the test."""
@@ -322,22 +304,6 @@ class Config(shared.Config):
         ).start()
         return [service]
 
-    def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
-        """Let the test use a Raft, and the observer follow it."""
-        instance.made = self._trial.wrap_raft(rf)
-        observed = ObservedRaft(cast(Raft, Proxy(instance, self._call)), i, instance.incarnation, self._observer)
-        self._keep(i, instance, observed)
-        return cast(Raft, observed)
-
-    def _call(self, instance: Instance, name: str, method: functools.partial[Any]) -> Any:
-        """Call a method of a Raft, which must return soon in any thread.
-
-        After Kill, a call of the service may wait for a thread that has ended. No test waits for such a call.
-        """
-        if name in ("Snapshot", "CondInstallSnapshot"):
-            return self._trial.open_calls.run(name, method, lambda: not instance.is_killed)
-        return self._trial.open_calls.run(name, method)
-
     def _apply_failed(self, error: str, facts: str) -> None:
         self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
 
@@ -356,10 +322,6 @@ class Config(shared.Config):
 
     def _count_commands(self) -> int:
         return self.maxIndex
-
-    def LogSize(self) -> int:
-        """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""
-        return max(saved.RaftStateSize() for saved in self._saved if saved)
 
 
 # --- names of earlier releases ---

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal
 
-from labrpc.harness.wording import short_end
+from labrpc.harness.wording import short_end, short_repr
 
 
 @dataclass
@@ -21,12 +21,20 @@ class Operation:
     called: float
     returned: float = math.inf  # infinite if the call has not returned; a Put or Append may still have taken effect
 
+    @property
+    def as_call(self) -> str:
+        return describe_call(self.kind, self.key, self.value)
+
     def __str__(self) -> str:
         name = f"client {self.client}'s {self.kind}({self.key!r}"
         text = f"{name}) -> {short_end(self.value)}" if self.kind == "Get" else f"{name}, {short_end(self.value)})"
         if self.returned == math.inf:
             return f"{name + ')' if self.kind == 'Get' else text} (called at {self.called:.3f} s)"
         return f"{text} ({self.called:.3f} to {self.returned:.3f} s)"
+
+
+def describe_call(kind: str, key: str, value: str) -> str:
+    return f"Get({key!r})" if kind == "Get" else f"{kind}({key!r}, {short_repr(value)})"
 
 
 def by_key(history: Iterable[Operation]) -> dict[str, list[Operation]]:

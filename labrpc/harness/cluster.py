@@ -176,6 +176,8 @@ class Links:
         for link in self._links:
             if number in (link.sender.number, link.receiver):
                 self._update(link)
+        if yes:  # the ends of a crashed instance are disabled for good
+            self._links = [link for link in self._links if link.sender.number != number or not link.sender.is_killed]
 
     def allow(self, sender: Instance, receivers: Collection[int], allowed: Collection[int]) -> None:
         """Of the sender's ends to the receivers, allow those to the `allowed` ones, and forbid the others."""

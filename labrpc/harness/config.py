@@ -29,10 +29,11 @@ Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name cont
 
 from __future__ import annotations
 
+import contextlib
 import time
 import types
-from collections.abc import Callable
-from typing import Any, Self
+from collections.abc import Callable, Iterator
+from typing import Any, Self, TypeVar
 
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.group import Group
@@ -42,6 +43,8 @@ from labrpc.harness.trial import BaseTrial, Figures, Host, Makers
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 TIME_LIMIT = 120.0  # s for one test
+
+GroupType = TypeVar("GroupType", bound=Group)
 
 
 class Trial(BaseTrial):
@@ -69,36 +72,42 @@ class Trial(BaseTrial):
         return Config(self, n, unreliable)
 
 
-class Config(Cluster, Group):
-    """The servers and the network of a test. Each method can raise LabFailure, as the module's docstring says.
+class BaseConfig(Cluster):
+    """A test's groups of servers, its beginning and its end. Each method can raise LabFailure.
 
-    A Config is also its own first group, so it has `servers`, `start1`, `crash1`, `connect`, `disconnect`, `partition`
-    and `make_client`. It inherits `sleep`, `seconds`, `fail`, `check`, `print`, `rng` and `randstring` as well.
+    `n` is the size of the first group. A subclass adds and starts its groups inside `_starting`.
     """
 
     _long_delays = False  # whether a Call to an unreachable server can take seconds
     _figures_class = Figures
 
-    def __init__(self, trial: BaseTrial, n: int, unreliable: bool) -> None:
+    def __init__(self, trial: BaseTrial, n: int) -> None:
         trial.host.prepare(n)
         Cluster.__init__(self, trial)
-        Group.__init__(self, self, n)
-        self.groups: list[Group] = [self]
+        self._groups: list[Group] = []
         self._passed = False  # whether the test reached `end` in time
         self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
-        self._prepare()
-        self._observer.began_trial(n)
-        trial.clean_up = lambda e: self.cleanup()
+
+    @contextlib.contextmanager
+    def _starting(self) -> Iterator[None]:
+        """Clean up if the servers cannot be started, because the test's `with` block has not begun yet."""
+        self._trial.clean_up = lambda e: self.cleanup()
         try:
-            self.setunreliable(unreliable)
-            self.net.LongDelays(self._long_delays)
-            self._start_all()
+            yield
         except BaseException:
             self.cleanup()
             raise
 
-    def _prepare(self) -> None:
-        """Create the parts that a lab's subclass needs before its servers start."""
+    def _add(self, group: GroupType) -> GroupType:
+        """Make a new group known to clean-up and to the observer. Its servers have not been started."""
+        group._prepare()
+        self._groups.append(group)
+        if len(self._groups) == 1:
+            self._observer.began_trial(group.n)
+        else:
+            self._observer.added_group(group.numbers)
+            self._note(f"add {group.name}: servers {list(group.numbers)}")
+        return group
 
     def __enter__(self) -> Self:
         self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
@@ -117,14 +126,11 @@ class Config(Cluster, Group):
             if not self._passed:
                 self.checkTimeout()
 
-    def __repr__(self) -> str:
-        return f"<Config of {self.n} servers, connected {self.connected}, at {self.seconds():.2f} s>"
-
     # --- beginning and end ---
 
     def begin(self, description: str) -> None:
-        """Print the first line of a test, and start its figures."""
-        self.print(f"{description} ...")
+        """Print the first line of a test, which ends with three dots, and start its figures."""
+        self.print(description if description.endswith("...") else f"{description} ...")
         self._note(f"begin {description}")
         self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self._count_commands())
 
@@ -135,7 +141,10 @@ class Config(Cluster, Group):
         self._passed = True
         figures = self._take_figures()
         self._note(f"end {figures}")
-        self.print(f"  ... Passed --  {figures}")
+        self.print(self._result_line(figures))
+
+    def _result_line(self, figures: Figures) -> str:
+        return f"  ... Passed --  {figures}"
 
     def checkTimeout(self) -> None:
         """Fail the test if it has taken more than 120 s."""
@@ -153,18 +162,9 @@ class Config(Cluster, Group):
         self._finished = True
         self._observer.ended_trial()
         self._take_figures()
-        self._end_all([kill for group in self.groups for kill in group._start_kills()])
+        self._end_all([kill for group in self._groups for kill in group._start_kills()])
 
-    # --- groups and the network ---
-
-    def add_group(self, n: int, *arguments: Any) -> Group:
-        """Start and connect n further servers, which are only each other's peers. Make gets the `arguments`, too."""
-        group = Group(self, n, arguments)
-        self.groups.append(group)
-        self._observer.added_group(group.numbers)
-        self._note(f"add group {len(self.groups) - 1}: servers {list(group.numbers)}")
-        group._start_all()
-        return group
+    # --- the network ---
 
     def setunreliable(self, unrel: bool) -> None:
         """Set whether the network delays and drops messages."""
@@ -192,10 +192,37 @@ class Config(Cluster, Group):
         t, rpcs, nbytes, commands = self._at_begin or (self._t0, 0, 0, 0)
         figures = self._figures_class(
             seconds=time.monotonic() - t,
-            servers=sum(group.n for group in self.groups),
+            servers=sum(group.n for group in self._groups),
             rpcs=self.rpcTotal() - rpcs,
             bytes=self.bytesTotal() - nbytes,
             commands=self._count_commands() - commands,
         )
         self._trial.figures = self._trial.figures or figures
         return figures
+
+
+class Config(BaseConfig, Group):
+    """The servers and the network of a test. Each method can raise LabFailure, as the module's docstring says.
+
+    A Config is also its own first group, so it has `servers`, `start1`, `crash1`, `connect`, `disconnect`, `partition`
+    and `make_client`. It inherits `sleep`, `seconds`, `fail`, `check`, `print`, `rng` and `randstring` as well.
+    """
+
+    def __init__(self, trial: BaseTrial, n: int, unreliable: bool) -> None:
+        BaseConfig.__init__(self, trial, n)
+        Group.__init__(self, self, n)
+        self.groups = self._groups
+        self._add(self)
+        with self._starting():
+            self.setunreliable(unreliable)
+            self.net.LongDelays(self._long_delays)
+            self._start_all()
+
+    def __repr__(self) -> str:
+        return f"<Config of {self.n} servers, connected {self.connected}, at {self.seconds():.2f} s>"
+
+    def add_group(self, n: int, *arguments: Any) -> Group:
+        """Start and connect n further servers, which are only each other's peers. Make gets the `arguments`, too."""
+        group = self._add(Group(self, n, arguments))
+        group._start_all()
+        return group

@@ -25,13 +25,15 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 class Group:
     """n servers, which the solution makes with `Make(peers, me, persister, *arguments)`.
 
+    name       for messages, such as "group 1"
     n          the number of servers
     servers    the objects that the solution has made, whose methods the test calls. None while a server is down
     numbers    the servers' numbers in the trial
     connected  whether each server is connected
     """
 
-    def __init__(self, cluster: Cluster, n: int, arguments: tuple[Any, ...] = ()) -> None:
+    def __init__(self, cluster: Cluster, n: int, arguments: tuple[Any, ...] = (), name: str = "") -> None:
+        self.name = name or f"group {len(cluster._numbers_of_groups)}"
         self.n = n
         self.numbers = cluster._number_group(n)
         self.connected = [False] * n
@@ -45,6 +47,9 @@ class Group:
         self.servers: list[Any] = self._proxies
         self._incarnations = [0] * n  # how often each server was started
         self._crashers: dict[Instance, Crasher] = {}  # of the instances that have no Kill
+
+    def _prepare(self) -> None:
+        """Create the parts that a lab's subclass needs before its servers start."""
 
     def __repr__(self) -> str:
         return f"<Group of the servers {list(self.numbers)}, connected {self.connected}>"

@@ -1,0 +1,206 @@
+"""The part of a Config that makes clerks, runs their operations, and ends a test if an operation does not return."""
+
+from __future__ import annotations
+
+import gc
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Generic, Protocol, Self, TypeVar
+
+import raft.config
+from kvraft._harness.clerk_calls import ClerkCall
+from kvraft._harness.history import Judgement, Operation, describe, judge
+from labrpc.harness.config import BaseConfig
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.instance import Instance
+from labrpc.harness.leaks import threads_using
+from labrpc.harness.observer import Observer
+from labrpc.harness.trial import Host, Makers
+from labrpc.harness.without_kill import threads_of
+from raft._harness.raft_group import CALLERS
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+PATIENCE = 10.0  # s for an operation that has to return
+
+SLOW_ENDS = 10
+"""In virtual time, each request and each reply of a clerk takes up to so many ms, times the number of clients."""
+
+
+class ClerkTrial(raft.config.Trial):
+    """One run of a test with clerks.
+
+    In virtual time, computing takes hardly any time, so clerks would do several times as many operations as in Go.
+    Therefore, their messages are delayed (SLOW_ENDS).
+    """
+
+    def __init__(
+        self,
+        makers: Makers,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        virtual: bool = False,
+        host: Host | None = None,
+    ) -> None:
+        super().__init__(makers["raft"], seed, out, observer, host)
+        self.makers.update(makers)
+        self.slow_ends = SLOW_ENDS if virtual else 0
+        self.history: list[Operation] = []
+        self.clerk_calls: list[ClerkCall] = []
+        self.maxraftstate = -1
+        self.unexpected_key: str | None = None  # whose value made Client.check fail
+        self.judgement: Judgement | None = None  # of the history, once the test has checked it
+
+    @classmethod
+    def of(
+        cls,
+        makers: Makers,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        *,
+        virtual: bool = False,
+        host: Host | None = None,
+    ) -> Self:
+        return cls(makers, seed, out, observer, virtual, host)
+
+    def evidence(self) -> dict[str, Any]:
+        return {"history": describe(self.history, self.judgement)}
+
+
+class OpenOperation(Protocol):
+    """An operation of any kind of clerk that has not returned."""
+
+    called: float  # s since the test began
+
+    @property
+    def as_call(self) -> str:
+        """Such as "Get('a')"."""
+
+
+OperationType = TypeVar("OperationType", bound=OpenOperation)
+
+
+class Worker(Protocol):
+    """A client, or a part of a test that uses one."""
+
+    def check_progress(self) -> None:
+        """Fail the test if the client's operation takes too long."""
+
+
+class ClerkConfig(BaseConfig):
+    """A Config whose test uses clerks. A subclass calls `_prepare_clerks` before it starts servers."""
+
+    _callers = (*BaseConfig._callers, *CALLERS, __name__, "kvraft._harness.client", "kvraft._harness.service_group")
+    _trial: ClerkTrial
+
+    def _prepare_clerks(self) -> None:
+        self.history = self._trial.history
+        self.operations = 0
+        self.clients = 0  # how many work at the same time, for SLOW_ENDS
+        self._main = threading.current_thread()
+        self._clerks: list[Any] = []
+        self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
+
+    def _new_client(self) -> Instance:
+        return Instance(next(self._client_numbers), 1)
+
+    def _make_clerk(self, role: str, instance: Instance, *args: Any) -> Any:
+        """Call the solution's MakeClerk for a role, and return the clerk."""
+        before = threading.enumerate()
+        self._clerks.append(clerk := self._trial.make_instance("MakeClerk", role, instance, *args))
+        self._threads_of_clerks.update(thread for thread in threading.enumerate() if thread not in before)
+        return clerk
+
+    def _should_have_ended(self, threads: list[threading.Thread]) -> list[threading.Thread]:
+        """Leave out the threads of clerks and Rafts that have no Kill. Some use a clerk or one of its attributes."""
+        parts = [part for clerk in self._clerks for part in (clerk, *getattr(clerk, "__dict__", {}).values())]
+        objects = [part for part in parts if gc.is_tracked(part) and not callable(part)]  # no strings or classes
+        others = {*self._threads_of_clerks, *threads_using(objects), *self._left_to_harness()}
+        return [thread for thread in threads if thread not in others]
+
+    def _left_to_harness(self) -> list[threading.Thread]:
+        return threads_of(self._without_kill) if self._without_kill else []
+
+    def _count_commands(self) -> int:
+        return self.operations
+
+    # --- the test's threads ---
+
+    def spawn(self, name: str, function: Callable[..., None], *args: Any) -> threading.Thread:
+        """Run a part of the test in its own thread. A failure there ends the whole test."""
+        thread = threading.Thread(target=function, args=args, name=name, daemon=True)
+        thread.start()
+        return thread
+
+    def wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
+        """Wait until a thread that uses the client has ended. Fail the test if an operation of the client hangs."""
+        with self._checks.step(f"wait for {thread.name}"):
+            while thread.is_alive():
+                self.wait_for(thread, 0.05)
+                client.check_progress()
+
+    def wait_for(self, thread: threading.Thread, seconds: float) -> None:
+        """Wait up to `seconds` until a thread has ended. Raise a failure that was found in the background."""
+        thread.join(seconds)
+        self.check()
+
+    # --- checks ---
+
+    def _must_answer_since(self) -> float | None:
+        """Return since when the servers have to answer a client for which the test waits. None: they need not.
+
+        By default this is the time of the test's last step, such as a restart.
+        """
+        return self._trial.events[-1].seconds
+
+    def _describe_hang(self, operation: OpenOperation) -> str:
+        """Return the facts about an operation that has not returned for PATIENCE."""
+        raise NotImplementedError
+
+    def check_history(self) -> None:
+        """Fail the test if the recorded operations are not linearizable."""
+        self.check()
+        with self._checks.begin("check the history") as check:
+            # A simulated world would end a thread that computes for seconds without a pause.
+            judgement = self._trial.judgement = judge(self.history, pause=lambda: time.sleep(0))
+            if judgement.verdict == "illegal":
+                facts = f"{judgement.explanation}; checked"  # `fail` adds "at ... s"
+                self.fail("history is not linearizable", facts, kind="wrong result")
+            if judgement.verdict == "unknown":
+                raise LabFailure("the linearizability check did not finish", judgement.explanation, cause="unknown")
+            check.result = "linearizable"
+
+
+class ClerkUser(Generic[OperationType]):
+    """Calls the methods of a clerk for a test, and knows which operation has not returned."""
+
+    def __init__(self, cfg: ClerkConfig, clerk: Any, number: int) -> None:
+        self.cfg = cfg
+        self.clerk = clerk
+        self.number = number
+        self.call: OperationType | None = None  # the operation that has not returned yet
+
+    def _supervise(self, name: str, function: Callable[[], Any]) -> Any:
+        """Call a function that uses the clerk, and return its result. `name` is for the log of checks.
+
+        If the caller is the test's main thread, a helper thread calls the function. Meanwhile the main thread notices
+        an operation that hangs, and failures in other threads.
+        """
+        if threading.current_thread() is not self.cfg._main:
+            return function()
+        results: list[Any] = []
+        with self.cfg._checks.step(name):
+            thread = self.cfg.spawn(f"client {self.number}", lambda: results.append(function()))
+            self.cfg.wait_for_client(thread, self)
+            self.cfg.check()
+        return results[0]
+
+    def check_progress(self) -> None:
+        """Fail the test if an operation takes too long although the servers have to answer."""
+        call, since = self.call, self.cfg._must_answer_since()
+        if call is not None and since is not None and self.cfg.seconds() - max(call.called, since) > PATIENCE:
+            facts = f"client {self.number} called it at {call.called:.2f} s; {self.cfg._describe_hang(call)}"
+            raise LabFailure(f"{call.as_call} has not returned", facts, cause="deadlock", kind="no return")

@@ -1,0 +1,105 @@
+"""A client of a key/value service as a test uses it, and a clerk's end to a server."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Callable
+from typing import Any, Literal
+
+import labrpc
+from kvraft import api
+from kvraft._harness.clerk_calls import MAX_CLERK_CALLS, ClerkCall
+from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from kvraft._harness.operation import Operation, describe_call
+from labrpc.harness.instance import Instance
+from raft._harness.differences import around_difference
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+
+class Client(ClerkUser[Operation]):
+    """A key/value clerk whose operations are counted, recorded and timed."""
+
+    def __init__(self, cfg: ClerkConfig, clerk: api.Clerk, ends: dict[int, str], number: int) -> None:
+        super().__init__(cfg, clerk, number)
+        self.ends = ends  # the name of the clerk's end to each server
+        self.counted = True  # whether the operations are counted and recorded in the history
+
+    def Get(self, key: str) -> str:
+        value = self._do("Get", key, "", lambda: self.clerk.Get(key))
+        if not isinstance(value, str):
+            self.cfg.fail(f"Get must return a string, not {value!r}", kind="wrong result")
+        return value
+
+    def Put(self, key: str, value: str) -> None:
+        self._do("Put", key, value, lambda: self.clerk.Put(key, value))
+
+    def Append(self, key: str, value: str) -> None:
+        self._do("Append", key, value, lambda: self.clerk.Append(key, value))
+
+    def check(self, key: str, value: str) -> None:
+        """Get a key, and fail the test if it has another value."""
+        received = self.Get(key)
+        if received != value:
+            value, received = around_difference(value, received)
+            self.cfg._trial.unexpected_key = key
+            self.cfg.fail(f"Get({key}): expected:\n{value}\nreceived:\n{received}", kind="wrong result")
+
+    def _do(self, kind: Literal["Get", "Put", "Append"], key: str, value: str, function: Callable[[], Any]) -> Any:
+        return self._supervise(describe_call(kind, key, value), lambda: self._record(kind, key, value, function))
+
+    def _record(self, kind: Literal["Get", "Put", "Append"], key: str, value: str, function: Callable[[], Any]) -> Any:
+        """Call a function that does an operation, and record the operation and its times."""
+        self.call = operation = Operation(kind, key, value, self.number, self.cfg.seconds())
+        if self.counted:
+            self.cfg.history.append(operation)
+        result = function()
+        self.call = None
+        self.cfg.operations += self.counted
+        if kind != "Get":
+            operation.returned = self.cfg.seconds()
+        elif isinstance(result, str):  # otherwise the Get has no result to check, and Client.Get fails the test
+            operation.value, operation.returned = result, self.cfg.seconds()
+        return result
+
+
+class ClerkEnd(labrpc.ClientEnd):
+    """A clerk's new end to a server. It delays messages (SLOW_ENDS), records them, and ends the clerk after the test.
+
+    `server` is a number in the trial. The end is enabled. Without `is_slow`, a message takes at most 1 ms longer.
+    """
+
+    def __init__(self, cfg: ClerkConfig, endname: str, clerk: Instance, server: int, *, is_slow: bool = True) -> None:
+        super().__init__(endname, cfg.net)
+        self._end = cfg.net.MakeEnd(endname)
+        self._cfg = cfg
+        self._clerk = -1 - clerk.number
+        self._server = server
+        self._ms_per_client = cfg._trial.slow_ends if is_slow else 0
+        self.client: Client | None = None  # whose Calls are recorded. None while MakeClerk runs
+        self._rng = random.Random(cfg.rng.getrandbits(62))
+        cfg.net.Connect(endname, server)
+        cfg.net.Enable(endname, True)
+        cfg._observer.made_end(endname, clerk.number, clerk.incarnation, server)
+
+    def carry(self, request: labrpc.Request) -> bytes | None:
+        delay = (1 + self._ms_per_client * self._cfg.clients) / 1000  # s
+        time.sleep(self._rng.random() * delay)
+        answer = None if self._cfg.checkFinished() else self._carry_and_record(request)
+        time.sleep(self._rng.random() * delay)
+        if self._cfg.checkFinished():
+            raise SystemExit  # the test is over, and the clerk would retry for ever
+        return answer
+
+    def _carry_and_record(self, request: labrpc.Request) -> bytes | None:
+        cfg, calls = self._cfg, self._cfg._trial.clerk_calls
+        operation = self.client.call if self.client else None
+        if operation is None or len(calls) >= MAX_CLERK_CALLS:
+            return self._end.carry(request)
+        call = ClerkCall(operation, self._clerk, self._server, request.method, request.args, cfg.seconds())
+        calls.append(call)
+        answer = self._end.carry(request)
+        if not cfg.checkFinished():
+            call.ended, call.reply = cfg.seconds(), answer
+        return answer

@@ -1,0 +1,70 @@
+"""A group of servers that are Rafts, or contain one: how a test calls the Rafts."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import Any, Protocol, cast
+
+from labrpc.harness.failures import LabFailure
+from labrpc.harness.group import Group
+from labrpc.harness.instance import Instance, Proxy
+from raft._harness.observed_raft import ObservedRaft
+from raft.api import Raft
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+CALLERS = (__name__, "raft._harness.observed_raft")
+"""The modules through which a test calls a Raft."""
+
+
+class _WrapsRafts(Protocol):
+    """The part of raft.config.Trial that a group needs."""
+
+    wrap_raft: Callable[[Raft], Raft]
+
+
+class RaftGroup(Group):
+    """A group whose `rafts` has the Raft of each server, or None while the server is down."""
+
+    def _prepare(self) -> None:
+        self.rafts: list[Raft | None] = self._proxies
+
+    def raft(self, i: int) -> Raft | None:
+        """Return server i's Raft, or None while it is down. For helper threads; the test itself can use `rafts[i]`."""
+        with self._mu:
+            return self.rafts[i]
+
+    def GetState(self, i: int) -> tuple[int, bool]:
+        """Return (currentTerm, isLeader) of server i."""
+        rf = self.rafts[i]
+        assert rf is not None, f"server {i} is down"
+        state = rf.GetState()
+        if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is int and isinstance(state[1], bool):
+            return state
+        raise LabFailure(
+            "GetState must return (currentTerm, isLeader), an int and a bool",
+            f"server {self.numbers[i]}: {state!r}",
+            kind="wrong result",
+        )
+
+    def LogSize(self) -> int:
+        """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""
+        return max(saved.RaftStateSize() for saved in self._saved if saved)
+
+    def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
+        """Let the test use a Raft, and the observer follow it."""
+        instance.made = cast(_WrapsRafts, self._cluster._trial).wrap_raft(rf)
+        proxy = cast(Raft, Proxy(instance, self._call))
+        observed = ObservedRaft(proxy, instance.number, instance.incarnation, self._cluster._observer)
+        self._keep(i, instance, observed)
+        return cast(Raft, observed)
+
+    def _call(self, instance: Instance, name: str, method: functools.partial[Any]) -> Any:
+        """Call a method of a Raft, which must return soon in any thread.
+
+        After Kill, a call of the service may wait for a thread that has ended. No test waits for such a call.
+        """
+        if name in ("Snapshot", "CondInstallSnapshot"):
+            return self._cluster._trial.open_calls.run(name, method, lambda: not instance.is_killed)
+        return self._cluster._trial.open_calls.run(name, method)
