@@ -9,12 +9,12 @@ import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from labrun.labs import lab2, lab3
+from labrun.labs import lab2, lab3, lab4
 from labrun.labs.own import own_lab_around
 from labrun.labs.record import Lab
 from labrun.trial_id import function_in
 
-LABS = (lab2.LAB, lab3.LAB)
+LABS = (lab2.LAB, lab3.LAB, lab4.CONTROLLER_LAB, lab4.SHARDED_LAB)
 """The labs of this project. A lab comes after those on which it builds."""
 
 DEFAULT_LAB = LABS[0]

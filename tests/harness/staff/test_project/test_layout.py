@@ -15,7 +15,7 @@ import pytest
 from conftest import REPOSITORY
 from labrun.labs import LABS, PARTS, PIECES
 
-LAYERS = ["labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", "labgrade"]
+LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
 
 FOLDERS = {
     "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
@@ -88,7 +88,7 @@ def imported_by(module: str) -> Iterator[str]:
 IMPORTS = {module: set(imported_by(module)) for module in FILES}
 IMPORTS["labrun.labs.record"] = set()  # its annotations name the types of a lab's tools, which it never imports
 
-LAB_FOLDERS = [f"labrun.labs.{lab.name.replace(' ', '')}" for lab in LABS]
+LAB_FOLDERS = [f"labrun.labs.{lab.name.replace(' ', '').rstrip('AB')}" for lab in LABS]  # lab 4 has two records
 LAB_PLACES = (*LAB_FOLDERS, *(lab.package for lab in LABS))
 ALIASES = ("moved_modules", "released_names", "old_releases")  # the modules that keep released names and data working
 WORDS_OF_LABS = re.compile(
@@ -159,7 +159,12 @@ def test_each_way_to_name_a_lab_is_noticed(code: str) -> None:
 
 def test_lab_uses_only_the_labs_before_it() -> None:
     for place, folder in enumerate(LAB_FOLDERS):
-        later = [*LAB_FOLDERS[place + 1 :], *(lab.package for lab in LABS[place + 1 :])]
+        later = [
+            name
+            for other, lab in zip(LAB_FOLDERS[place:], LABS[place:], strict=True)
+            if other != folder
+            for name in (other, lab.package)
+        ]
         own = [module for module in FILES if lies_in(module, [folder])]
         assert not [(module, name) for module in own for name in IMPORTS[module] if lies_in(name, later)]
 

@@ -1,0 +1,73 @@
+"""Lab 4, a sharded key/value service: its records, and beside this file all tools that know about shards.
+
+Each part has a record of its own, because the parts differ in their pieces and in their harness.
+"""
+
+from labrun.home import HOME, TESTS
+from labrun.labs import lab2, lab3
+from labrun.labs.record import EntryPoint, File, Lab, Lazy, Part, Piece
+
+_MODULES = ("server", "client", "common")
+
+CONTROLLER = Piece(
+    name="controller",
+    option="--shardctrler",
+    help="for lab 4: your shard controller, a folder with server.py and client.py (default: the reference controller)",
+    entry_points=(
+        EntryPoint("controller", "StartServer", "servers, me, persister", method="Kill"),
+        EntryPoint("controller clerk", "MakeClerk", "servers", module="client", method="Query"),
+    ),
+    files=tuple(File(f"shardctrler/{name}.py", f"shardctrler/skeleton/{name}.py") for name in _MODULES),
+    usual_files=("shardctrler/server.py", "server.py"),
+    module="controller",
+    package="shardctrler",
+    aliases=("raft",),
+)
+
+SHARDED_SERVICE = Piece(
+    name="sharded service",
+    option="--shardkv",
+    help="for part 4B: your sharded key/value service, a folder with server.py and client.py (default: the reference "
+    "service). It runs with the controller that --shardctrler names, and on the Raft that --raft names",
+    entry_points=(
+        EntryPoint(
+            "service", "StartServer", "servers, me, persister, maxraftstate, gid, ctrlers, make_end", method="Kill"
+        ),
+        EntryPoint("clerk", "MakeClerk", "ctrlers, make_end", module="client", method="Append"),
+    ),
+    files=tuple(File(f"shardkv/{name}.py", f"shardkv/skeleton/{name}.py") for name in _MODULES),
+    usual_files=("shardkv/server.py", "server.py"),
+    module="sharded_service",
+    package="shardkv",
+    aliases=("raft",),
+)
+
+CONTROLLER_LAB = Lab(
+    name="lab 4A",
+    home=HOME,
+    tests=TESTS,
+    parts=(Part("4A", "the shard controller", "test_4a.py", weight=1, saves_state=True),),
+    pieces=(lab2.RAFT, CONTROLLER),
+    package="shardctrler",
+    harness="shardctrler.config",
+    harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
+    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
+    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    sign_of_tests=r"shardctrler\.api|\.check_groups\(",
+    sign_of_package="NShards = 10",
+)
+
+SHARDED_LAB = Lab(
+    name="lab 4B",
+    home=HOME,
+    tests=TESTS,
+    parts=(Part("4B", "a sharded key/value service", "test_4b.py", weight=4, saves_state=True),),
+    pieces=(lab2.RAFT, CONTROLLER, SHARDED_SERVICE),
+    package="shardkv",
+    harness="shardkv.config",
+    harness_modules=(*CONTROLLER_LAB.harness_modules, "shardkv.api", "shardkv.config", "shardkv.workload"),
+    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
+    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    sign_of_tests=r"shardkv\.workload|\.(StartGroup|ShutdownGroup|joinm|leave)\(",
+    sign_of_package="def use_controller(",
+)

@@ -1,0 +1,1 @@
+"""The parts behind shardctrler.config."""

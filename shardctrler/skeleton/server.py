@@ -1,0 +1,65 @@
+"""Your shard controller starts here."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import labgob
+from labrpc import ClientEnd
+from raft.persister import Persister
+from shardctrler.api import ApplyCh, Config, Make
+
+from .common import JoinArgs, JoinReply, LeaveArgs, LeaveReply, MoveArgs, MoveReply, QueryArgs, QueryReply
+
+
+@dataclass
+class Op:
+    """The command that you pass to Raft. Every field needs a type and a default value."""
+
+    # your code
+
+
+labgob.Register(Op)
+
+
+class ShardCtrler:
+    def __init__(self, servers: Sequence[ClientEnd], me: int, persister: Persister) -> None:
+        self.mu = threading.Lock()
+        self.me = me
+        self.dead = threading.Event()
+        self.configs = [Config()]  # by number. Make a new one from self.configs[-1].copy()
+        # your code
+
+        self.applyCh = ApplyCh()  # applyCh.get() returns the next message, or None when this server has been killed
+        self.rf = Make(servers, me, persister, self.applyCh)
+
+    def Join(self, args: JoinArgs, reply: JoinReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def Leave(self, args: LeaveArgs, reply: LeaveReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def Move(self, args: MoveArgs, reply: MoveReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def Query(self, args: QueryArgs, reply: QueryReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def Kill(self) -> None:
+        """Stop this server and its Raft. Check killed() in each of your loops, so that its thread ends."""
+        self.dead.set()
+        self.rf.Kill()
+
+    def killed(self) -> bool:
+        return self.dead.is_set()
+
+
+def StartServer(servers: Sequence[ClientEnd], me: int, persister: Persister) -> ShardCtrler:
+    """Start a server. Return quickly, and start threads for long work."""
+    return ShardCtrler(servers, me, persister)

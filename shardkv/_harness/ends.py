@@ -1,0 +1,47 @@
+"""The ends with which a server or a clerk reaches other groups."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+import labrpc
+from labrpc.harness.leaks import end_current_thread
+
+__tracebackhide__ = True  # a failure points at the line of the lab test, not in here
+
+
+class NamedEnds:
+    """The `make_end` of one server or clerk. It returns the same end for a name each time.
+
+    The end `nowhere` stands for names that no server has. All its Calls fail.
+    """
+
+    def __init__(self, ends: Mapping[str, labrpc.ClientEnd], nowhere: labrpc.ClientEnd) -> None:
+        self.ends = ends
+        self.nowhere = nowhere
+
+    def __call__(self, name: str) -> labrpc.ClientEnd:
+        if not isinstance(name, str):
+            raise TypeError(f"make_end takes the name of one server from Config.Groups, not {name!r}")
+        return self.ends.get(name, self.nowhere)
+
+
+class MortalEnd(labrpc.ClientEnd):
+    """An end that ends the calling thread when its owner has gone.
+
+    A clerk retries until it has an answer, and Kill does not reach a thread that waits in a clerk.
+    """
+
+    def __init__(self, end: labrpc.ClientEnd, has_owner_gone: Callable[[], bool]) -> None:
+        super().__init__(end.endname, end._network)
+        self._end = end
+        self._has_owner_gone = has_owner_gone
+
+    def __repr__(self) -> str:
+        return repr(self._end)
+
+    def carry(self, request: labrpc.Request) -> bytes | None:
+        answer = None if self._has_owner_gone() else self._end.carry(request)
+        if self._has_owner_gone():
+            end_current_thread()
+        return answer

@@ -1,0 +1,1 @@
+"""The files with which a student begins part 4B."""

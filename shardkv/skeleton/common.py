@@ -1,0 +1,33 @@
+"""The messages of clerks and servers. Add what you need; every field needs a type and a default value."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+OK = "OK"
+ErrNoKey = "ErrNoKey"
+ErrWrongGroup = "ErrWrongGroup"
+ErrWrongLeader = "ErrWrongLeader"
+
+
+@dataclass
+class PutAppendArgs:
+    Key: str = ""
+    Value: str = ""
+    Op: str = ""  # "Put" or "Append"
+
+
+@dataclass
+class PutAppendReply:
+    Err: str = ""  # OK or one of the errors above
+
+
+@dataclass
+class GetArgs:
+    Key: str = ""
+
+
+@dataclass
+class GetReply:
+    Err: str = ""  # OK or one of the errors above
+    Value: str = ""

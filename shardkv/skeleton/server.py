@@ -1,0 +1,78 @@
+"""Your sharded key/value server starts here."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import labgob
+from labrpc import ClientEnd
+from raft.persister import Persister
+from shardkv.api import ApplyCh, Make, MakeCtrlerClerk, MakeEnd
+
+from .common import GetArgs, GetReply, PutAppendArgs, PutAppendReply
+
+
+@dataclass
+class Op:
+    """The command that you pass to Raft. Every field needs a type and a default value."""
+
+    # your code
+
+
+labgob.Register(Op)
+
+
+class ShardKV:
+    def __init__(
+        self,
+        servers: Sequence[ClientEnd],
+        me: int,
+        persister: Persister,
+        maxraftstate: int,
+        gid: int,
+        ctrlers: Sequence[ClientEnd],
+        make_end: MakeEnd,
+    ) -> None:
+        self.mu = threading.Lock()
+        self.me = me  # the index in `servers`, which has the ends to the own group
+        self.dead = threading.Event()
+        self.maxraftstate = maxraftstate  # make a snapshot when the saved Raft state is about this large; -1: never
+        self.gid = gid
+        self.ctrlers = ctrlers
+        self.mck = MakeCtrlerClerk(ctrlers)  # mck.Query(num) returns a configuration; one thread at a time may use it
+        self.make_end = make_end  # turns a name from Config.Groups into an end
+        # your code
+
+        self.applyCh = ApplyCh()  # applyCh.get() returns the next message, or None when this server has been killed
+        self.rf = Make(servers, me, persister, self.applyCh)
+
+    def Get(self, args: GetArgs, reply: GetReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def PutAppend(self, args: PutAppendArgs, reply: PutAppendReply) -> None:
+        """RPC handler: fill in the reply."""
+        # your code
+
+    def Kill(self) -> None:
+        """Stop this server and its Raft. Check killed() in each of your loops, so that its thread ends."""
+        self.dead.set()
+        self.rf.Kill()
+
+    def killed(self) -> bool:
+        return self.dead.is_set()
+
+
+def StartServer(
+    servers: Sequence[ClientEnd],
+    me: int,
+    persister: Persister,
+    maxraftstate: int,
+    gid: int,
+    ctrlers: Sequence[ClientEnd],
+    make_end: MakeEnd,
+) -> ShardKV:
+    """Start a server. Return quickly, and start threads for long work."""
+    return ShardKV(servers, me, persister, maxraftstate, gid, ctrlers, make_end)

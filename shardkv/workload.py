@@ -1,0 +1,98 @@
+"""The steps that the tests of part 4B share: keys whose values the test knows, and clients that work in threads."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable
+
+from shardkv.config import Client, Config
+
+__all__ = ["Keys", "Workers"]
+
+__tracebackhide__ = True
+
+
+class Keys:
+    """The keys "0", "1" and so on, and the value that each must have. It Puts `length` random characters to each."""
+
+    def __init__(self, cfg: Config, client: Client, count: int, length: int) -> None:
+        self.cfg = cfg
+        self.client = client
+        self.values = {str(i): cfg.randstring(length) for i in range(count)}
+        for key, value in self.values.items():
+            client.Put(key, value)
+
+    def check(self, keys: Iterable[str] | None = None) -> None:
+        """Get each key, or some keys, and fail the test if one has another value."""
+        for key in self.values if keys is None else keys:
+            self.client.check(key, self.values[key])
+
+    def extend(self, length: int) -> None:
+        """Check each key, and then Append random characters to it."""
+        for key in self.values:
+            self.check([key])
+            self.append(self.client, key, length)
+
+    def append(self, client: Client, key: str, length: int) -> None:
+        """Append random characters to a key that no other thread uses."""
+        value = self.cfg.randstring(length)
+        client.Append(key, value)
+        self.values[key] += value
+
+    def start_writers(self, length: int, pause: float = 0, clients: Iterable[Client] = ()) -> Workers:
+        """Start a worker for each key that Appends to it again and again."""
+
+        def write(client: Client, number: int) -> None:
+            self.append(client, str(number), length)
+            if pause:
+                self.cfg.sleep(pause)
+
+        return Workers(self.cfg, len(self.values), write, clients)
+
+    def count_answers(self, make_client: Callable[[], Client]) -> int:
+        """Check all keys at once, each with a new client. Return how many have answered when 2 s pass without news."""
+        answers = threading.Semaphore(0)
+
+        def check(client: Client, key: str) -> None:
+            client.check(key, self.values[key])
+            answers.release()
+
+        for key in self.values:
+            client = make_client()
+            self.cfg.spawn(f"client {client.number}", check, client, key)
+        count = 0
+        with self.cfg._checks.step("wait for the Gets"):
+            while count < len(self.values) and answers.acquire(timeout=2):
+                count += 1
+        self.cfg.check()
+        return count
+
+
+class Workers:
+    """Threads that repeat `step(client, number)` until `stop`. Each takes one of `clients`, or makes its own."""
+
+    def __init__(
+        self, cfg: Config, count: int, step: Callable[[Client, int], None], clients: Iterable[Client] = ()
+    ) -> None:
+        self.done = threading.Event()  # tells the threads to stop
+        self._cfg = cfg
+        self._step = step
+        self._clients = dict(enumerate(clients))
+        cfg.clients = count
+        self._threads = [cfg.spawn(f"worker {number}", self._work, number) for number in range(count)]
+
+    def _work(self, number: int) -> None:
+        client = self._clients[number] = self._clients.get(number) or self._cfg.makeClient()
+        while not self.done.is_set():
+            self._step(client, number)
+
+    def stop(self) -> None:
+        """Tell the threads to stop, and wait for all. Fail the test if an operation hangs."""
+        self.done.set()
+        for thread in self._threads:
+            self._cfg.wait_for_client(thread, self)
+        self._cfg.clients = 0
+
+    def check_progress(self) -> None:
+        for client in self._clients.copy().values():
+            client.check_progress()
