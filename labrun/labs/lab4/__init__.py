@@ -48,6 +48,7 @@ CONTROLLER_LAB = Lab(
     tests=TESTS,
     parts=(Part("4A", "the shard controller", "test_4a.py", weight=1, saves_state=True),),
     pieces=(lab2.RAFT, CONTROLLER),
+    pages=("shardkv.md",),
     package="shardctrler",
     harness="shardctrler.config",
     harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
