@@ -8,6 +8,7 @@ are read, and numbers events and calls listeners with many at once.
 
     {"schema": 1, "events": 1234, "dropped": 0, ...}       dropped: how many older events are not in the file
      "unsent": {method: [of args, of replies], ...}        fields that are not sent while they hold these zero values
+     "groups": [{"name", "first", "servers"}, ...]         only if the trial has several groups, as in lab 4B
                                                            The other fields describe the trial:
      "test", "seed", "mode": "real", "virtual" or "isolated", "solution", "digest": of its files,
      "protocol": "raft", also if it is missing, or "" for an instructor's own lab,
@@ -292,7 +293,7 @@ class Journal:
         # Called with each request of a server and its sender, in the sender's thread.
         self.calls: Callable[[Request, int], None] | None = None
         self.failures: list[Exception] = []  # internal errors of listeners, which are not called again
-        self.groups: list[range] = []  # the servers of each
+        self.groups: dict[range, str] = {}  # by the servers of each group: its name, such as "group 100"
         # By client end: sender, incarnation and receiver; None for the end of a client whose Calls would not be kept.
         self._ends: dict[Any, tuple[int, int, int] | None] = {}
         self._incarnations: dict[int, int] = {}  # of each server
@@ -378,7 +379,10 @@ class Journal:
         events, dropped = self.events, self.dropped
         classes = {shorten(e.request.method): e.request for e in events if isinstance(e, Sent)}
         zeros = {method: [unsent(of.args_type), unsent(of.reply_type)] for method, of in classes.items()}
-        yield json.dumps({"schema": SCHEMA, "events": len(events), "dropped": dropped, "unsent": zeros} | header)
+        own = {"schema": SCHEMA, "events": len(events), "dropped": dropped, "unsent": zeros}
+        if len(self.groups) > 1:
+            own["groups"] = [{"name": name, "first": of.start, "servers": len(of)} for of, name in self.groups.items()]
+        yield json.dumps(own | header)
         for event in events:
             yield json.dumps(as_json(event))
 
@@ -396,12 +400,13 @@ class Journal:
 
     def began_trial(self, servers: int) -> None:
         self.origin = self._clock()
-        self.groups[:] = [range(servers)]
+        self.groups = {range(servers): ""}
         self._add(Begin, servers)
 
-    def added_group(self, servers: range) -> None:
-        self.groups.append(servers)
-        self._add(Group, servers.start, len(servers))
+    def added_group(self, servers: range, name: str) -> None:
+        self.groups = self.groups | {servers: name}  # a new dict, because other threads read the old one
+        if servers.start:
+            self._add(Group, servers.start, len(servers))
 
     def ended_trial(self) -> None:
         self._add(End)

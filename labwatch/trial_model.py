@@ -78,7 +78,9 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
     """
 
     def __init__(self, server_class: type[ServerType], *, keeps_calls: bool) -> None:
-        self.n = 0  # servers
+        self.groups: list[range] = []  # the servers of each
+        self.numbers = range(0)  # the servers of the first group, which is the only one in a GroupView
+        self.n = 0  # how many these are
         self.end = 0.0  # s, the time of the last event that `read` has seen
         self.servers: dict[int, ServerType] = defaultdict(server_class)
         self.live: dict[int, int] = {}  # by running server: its incarnation
@@ -103,10 +105,21 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
         """Whether the event's instance has not crashed so far."""
         return self.live.get(e.server) == e.incarnation
 
+    def group_of(self, server: int) -> range:
+        """Return the servers of a server's group. A client has none."""
+        return next((group for group in self.groups if server in group), range(0))
+
     # --- servers ---
 
     def see_begin(self, e: j.Begin) -> None:
-        self.n = e.servers
+        self._add_group(range(e.servers))
+
+    def see_group(self, e: j.Group) -> None:
+        self._add_group(range(e.first, e.first + e.servers))
+
+    def _add_group(self, servers: range) -> None:
+        self.groups.append(servers)
+        self.numbers, self.n = self.groups[0], len(self.groups[0])
 
     def see_start(self, e: j.Start) -> None:
         self.live[e.server] = e.incarnation
@@ -118,7 +131,7 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
         self.servers[e.server].connected.append((e.time, False))
 
     def see_partition(self, e: j.Partition) -> None:
-        self._cut_off = {i for side in (e.one, e.other) if len(side) <= self.n // 2 for i in side}
+        self._cut_off = {i for side in (e.one, e.other) for i in side if len(side) <= len(self.group_of(i)) // 2}
 
     def see_connect(self, e: j.Connect) -> None:
         self.servers[e.server].connected.append((e.time, e.yes and e.server not in self._cut_off))

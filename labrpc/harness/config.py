@@ -105,8 +105,8 @@ class BaseConfig(Cluster):
         if len(self._groups) == 1:
             self._observer.began_trial(group.n)
         else:
-            self._observer.added_group(group.numbers)
             self._note(f"add {group.name}: servers {list(group.numbers)}")
+        self._observer.added_group(group.numbers, group.name)
         return group
 
     def __enter__(self) -> Self:

@@ -26,8 +26,8 @@ class Observer(labrpc.Observer, Protocol):
     def began_trial(self, servers: int) -> None:
         """The harness is about to start the first group, with this many servers."""
 
-    def added_group(self, servers: range) -> None:
-        """The harness is about to start a further group, whose servers have these numbers."""
+    def added_group(self, servers: range, name: str) -> None:
+        """The harness is about to start a group whose servers have these numbers. The first follows `began_trial`."""
 
     def ended_trial(self) -> None:
         """Clean-up begins. All later events come from servers that are being killed."""
@@ -110,7 +110,7 @@ class _FirstGroupOnly:
         self._servers = range(servers)
         self._observer.began_trial(servers)
 
-    def added_group(self, servers: range) -> None:
+    def added_group(self, servers: range, name: str) -> None:
         pass
 
     def started(self, server: int, incarnation: int, endnames: list[str]) -> None:

@@ -23,6 +23,7 @@ class FakeTrial:
         self.incarnations = dict.fromkeys(range(servers), 0)
         self.journal = Journal(self._tick, limit)
         self.journal.began_trial(servers)
+        self.journal.added_group(range(servers), "group 0")
         for server in range(servers):
             self.start(server)
 
@@ -47,7 +48,7 @@ class FakeTrial:
         numbers = range(self.servers, self.servers + servers)
         self.servers += servers
         self.incarnations |= dict.fromkeys(numbers, 0)
-        self.journal.added_group(numbers)
+        self.journal.added_group(numbers, f"group {len(self.journal.groups)}")
         for server in numbers:
             self.start(server)
 

@@ -177,7 +177,7 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
             return None
         method = self.vocabulary.method_of(e.request)
         kind, args = method.args.kind, method.args.read(e.request.args)
-        known_kind = "other" if kind == "vote" and args.candidateid != e.server else kind
+        known_kind = "other" if kind == "vote" and args.candidateid != e.server - self.numbers.start else kind
         term = args.term if args.term and args.term > 0 else 0  # a field with other values has another meaning
         call = RaftCall(e, method=method, kind=kind, known_kind=known_kind, args=args, term=term)
         if method.is_unknown:

@@ -35,7 +35,7 @@ Column = list[Any]  # the values of one field in all messages of a table
 class _Facts:
     """The facts of a trial that do not depend on the names in messages."""
 
-    n: int = 0
+    servers: range = range(0)
     calls: dict[str, list[Call]] = field(default_factory=lambda: defaultdict(list))  # by method
     led: dict[tuple[int, int], int] = field(default_factory=dict)  # by server and term: the first event that says so
     started: dict[tuple[int, int], Any] = field(default_factory=dict)  # commands, by index and term
@@ -45,7 +45,7 @@ class _Facts:
     @classmethod
     def of(cls, events: Sequence[j.Event]) -> _Facts:
         trial = PlainModel(events)
-        facts = cls(trial.n)
+        facts = cls(trial.numbers)
         for call in trial.calls.values():
             if call.sent.server >= 0:  # not of a client
                 facts.calls[call.sent.request.method].append(call)
@@ -118,7 +118,8 @@ class _Method(ABC):
         self.answered = list(replies)  # the place in `calls` for each reply
         self.replies = _Table.of(Fields(request.reply_type, f"{kind} reply"), replies.values())
         self.senders = [call.sent.server for call in calls]
-        self.args.find("candidateid" if kind == "vote" else "leaderid", self.senders.__eq__)
+        indices_in_peers = [sender - facts.servers.start for sender in self.senders]
+        self.args.find("candidateid" if kind == "vote" else "leaderid", indices_in_peers.__eq__)
 
     def result(self) -> Recognised:
         return Recognised(self.kind, self.args.found, self.replies.found)
@@ -201,7 +202,7 @@ class _Votes(_Method):
         for call, term, value in self.exchanges(column):
             if call.sent.to != call.sent.server:
                 answers[call.sent.server, term, value].add(call.sent.to)
-        needed = self.facts.n // 2
+        needed = len(self.facts.servers) // 2
         return any(len(answers[*leader, True]) >= needed > len(answers[*leader, False]) for leader in self.facts.led)
 
     def elections(self) -> dict[int, float]:

@@ -122,7 +122,9 @@ class Applying:
         Every server counts that has ever received an entry at this index or a later one, even if it has refused it.
         """
         n = self._cluster.n
-        holders = [server for server in range(n) if server == e.server or self._may_have[server] >= e.index]
+        holders = [
+            server for server in self._cluster.numbers if server == e.server or self._may_have[server] >= e.index
+        ]
         entry = next(iter(self._logs.entries[e.index].values()), None)
         if entry is not None and len(holders) <= n // 2 and not self._cluster.calls_other_methods:
             message = (

@@ -142,7 +142,7 @@ class Commitment:
             self._logs.report("commits too early", message, counted, e)
             return
         of = f"an entry of term {entry_term}, " if entry_term is not None else ""
-        acknowledged = {peer: leader.acknowledged.get(peer, 0) for peer in range(self._cluster.n) if peer != e.server}
+        acknowledged = {peer: leader.acknowledged.get(peer, 0) for peer in self._cluster.numbers if peer != e.server}
         message = (
             f"{said} sent LeaderCommit {commit} at {time_of(e)}, {of}when its followers had acknowledged "
             f"{acknowledged} (section 5.4.2; Figure 2, Leaders, rule 4)"

@@ -84,6 +84,9 @@ class Dispatcher:
     def _see_begin(self, e: j.Begin) -> None:
         self._cluster.see_begin(e)
 
+    def _see_group(self, e: j.Group) -> None:
+        self._cluster.see_group(e)
+
     def _see_end(self, e: j.End) -> None:
         self._terms.see_end()
         self._timers.see_end()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from dataclasses import dataclass
 
 import pytest
 
+from labrpc.harness.wording import servers_named_in
 from labrun.labs import DEFAULT_LAB
 from labrun.watchers.rule_check import RuleCheck
 from labsim import World
@@ -63,8 +65,8 @@ def test_two_correct_groups_break_no_rule_although_both_lead_the_same_term():
 @pytest.mark.parametrize(
     ("first", "second", "name", "servers"),
     [
-        (HASTY, CORRECT, "in group 0: ", range(3)),
-        (CORRECT, HASTY, "in group 1, whose server 0 is server 3 of the trial: ", range(3, 6)),
+        (HASTY, CORRECT, "in group 0 (servers 0 to 2): ", range(3)),
+        (CORRECT, HASTY, "in group 1 (servers 3 to 5): ", range(3, 6)),
     ],
 )
 def test_only_the_broken_group_breaks_a_rule(first, second, name, servers):
@@ -74,6 +76,7 @@ def test_only_the_broken_group_breaks_a_rule(first, second, name, servers):
     for finding in rules.findings:
         assert finding.observation.startswith(name)
         assert all(event == events[event.number] and event.server in servers for event in finding.events)
+        assert set(servers_named_in(finding.observation)) <= set(servers)
 
 
 @dataclass
@@ -98,7 +101,7 @@ def test_journal_has_all_calls_and_a_view_only_those_within_its_group():
     trial = TwoGroups()
     for sender, to in (0, 1), (-1, 3), (3, 2), (0, 3):
         trial.ping(sender, to)
-    trial.journal.partitioned([0, 2], [1, 3])
+    trial.journal.partitioned([2], [3])
     trial.journal.printed(3, "of the second group")
     trial.crash(2)
 
@@ -109,11 +112,21 @@ def test_journal_has_all_calls_and_a_view_only_those_within_its_group():
     assert routes(PlainModel(events)) == [(0, 1, 1), (-1, 3, 3), (3, 2, 2), (0, 3, 3)]
     one, other = (GroupView(servers).of(events) for servers in trial.journal.groups)
     assert routes(PlainModel(one)) == [(0, 1, 1)]
-    assert routes(PlainModel(other)) == [(1, 0, 0)]
+    assert routes(PlainModel(other)) == [(3, 2, 2)]
     assert sum(isinstance(event, j.OfCall) for event in other) == 6
-    assert (PlainModel(other).n, PlainModel(other).live, PlainModel(one).live) == (2, {1: 1}, {0: 1, 1: 1})
-    assert [(e.one, e.other) for e in other if isinstance(e, j.Partition)] == [([0], [1])]
-    assert [[e.server for e in view if isinstance(e, j.Printed)] for view in (one, other)] == [[], [1]]
+    assert (PlainModel(other).numbers, PlainModel(other).live) == (range(2, 4), {3: 1})
+    assert (PlainModel(one).numbers, PlainModel(one).live) == (range(2), {0: 1, 1: 1})
+    assert [sum(isinstance(e, j.Partition) for e in view) for view in (one, other)] == [0, 1]
+    assert [[e.server for e in view if isinstance(e, j.Printed)] for view in (one, other)] == [[], [3]]
+
+
+def test_stored_journal_names_its_groups_also_if_it_has_dropped_their_events():
+    header = json.loads(next(TwoGroups(limit=1).journal.lines()))
+    assert header["groups"] == [
+        {"name": "group 0", "first": 0, "servers": 2},
+        {"name": "group 1", "first": 2, "servers": 2},
+    ]
+    assert "groups" not in json.loads(next(FakeTrial().journal.lines()))
 
 
 def test_busy_client_displaces_no_event_of_the_servers():
