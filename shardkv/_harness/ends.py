@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 import labrpc
 from labrpc.harness.leaks import end_current_thread
@@ -16,7 +16,7 @@ class NamedEnds:
     The end `nowhere` stands for names that no server has. All its Calls fail.
     """
 
-    def __init__(self, ends: Mapping[str, labrpc.ClientEnd], nowhere: labrpc.ClientEnd) -> None:
+    def __init__(self, ends: dict[str, labrpc.ClientEnd], nowhere: labrpc.ClientEnd) -> None:
         self.ends = ends
         self.nowhere = nowhere
 
@@ -33,15 +33,15 @@ class MortalEnd(labrpc.ClientEnd):
     """
 
     def __init__(self, end: labrpc.ClientEnd, has_owner_gone: Callable[[], bool]) -> None:
-        super().__init__(end.endname, end._network)
-        self._end = end
+        self.endname = end.endname
+        self.end = end
         self._has_owner_gone = has_owner_gone
 
     def __repr__(self) -> str:
-        return repr(self._end)
+        return repr(self.end)
 
     def carry(self, request: labrpc.Request) -> bytes | None:
-        answer = None if self._has_owner_gone() else self._end.carry(request)
+        answer = None if self._has_owner_gone() else self.end.carry(request)
         if self._has_owner_gone():
             end_current_thread()
         return answer

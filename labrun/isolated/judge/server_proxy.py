@@ -95,6 +95,7 @@ class Server:
         self.killed = False  # Kill has returned, so the process may end
         self.failure: LabFailure | None = None  # why its process was ended
         self.peers: list[Any] = []  # its ends: those that it was made with, then those that the test has passed to it
+        self.group_size = 0  # the number of ends that it was made with
         self.methods = load.methods
         self.declared: dict[wire.Class, type] = {}  # stand-ins for the classes of its messages
         self._shared = shared
@@ -123,6 +124,7 @@ class Server:
     def make(self, role: str, peers: Sequence[Any], me: int | None, persister: Any, *args: Any) -> list[Part]:
         """Call the solution's function for a role (see wire.Create), and return what it has made. Raises LabFailure."""
         self.peers, self._persister = list(peers), persister
+        self.group_size = len(peers)
         self.wait_until_loaded()
         function, state, snapshot = self._functions[role], persister.ReadRaftState(), persister.ReadSnapshot()
         question = wire.Create(next(self._ids), role, len(peers), me, state, snapshot, self._box(function, args))

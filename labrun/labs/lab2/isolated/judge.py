@@ -71,7 +71,7 @@ class ElectedServer(Server):
         asked = self._election.now()
         value = super().call(method, args, keywords, part)
         if method == "GetState":
-            self._election.said(self.me, value, len(self.peers), asked)
+            self._election.said(self.me, value, self.group_size, asked)
         return value
 
     def _may_block(self, method: str) -> bool:

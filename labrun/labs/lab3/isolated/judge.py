@@ -11,7 +11,7 @@ import functools
 from collections import Counter
 from collections.abc import Sequence
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, ClassVar
 
 from labrpc.harness.command_summary import Unread
 from labrpc.harness.wording import shown
@@ -31,6 +31,7 @@ class ServiceJudge(RaftJudge):
 
     maker = "labrun.labs.lab3.isolated.maker:ServiceMaker"
     methods = (*RaftJudge.methods, *CLERK_METHODS)
+    clerk_methods: ClassVar[tuple[str, ...]] = CLERK_METHODS
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -44,14 +45,14 @@ class ServiceJudge(RaftJudge):
         return ServiceServer(self._shared, load, self) if load.me >= 0 else Clerk(self._shared, load)
 
     def _stand_in(self, role: str, process: Server, parts: list[Part]) -> Any:
-        if role == "clerk":
-            return SimpleNamespace(**{name: functools.partial(_operate, process, name) for name in CLERK_METHODS})
+        if isinstance(process, Clerk):
+            return SimpleNamespace(**{name: functools.partial(_operate, process, name) for name in self.clerk_methods})
         if len(parts) > 1:
             vars(parts[0])["rf"] = parts[1]
         return super()._stand_in(role, process, parts)
 
 
-def _operate(clerk: Server, method: str, *args: str) -> Any:
+def _operate(clerk: Server, method: str, *args: Any) -> Any:
     return clerk.call(method, args, {})
 
 
@@ -79,7 +80,7 @@ class ServiceServer(ElectedServer):
         """Tell the observer about a call between the server and its Raft. Of a snapshot, it needs only the size."""
         observer, instance = self._shared.reports.observer, self._instance
         if instance is None:
-            raise wire.FrameError("a call of its Raft before StartKVServer was called")
+            raise wire.FrameError("a call of its Raft before the server was made")
         match wire.decode(wire.decoder(ServiceEvent), frame.message):
             case Took(command, place):
                 observer.took(*instance, _command(command), place and (*place, True))

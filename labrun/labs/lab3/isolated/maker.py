@@ -52,7 +52,7 @@ ServiceEvent = Took | Applied | MadeSnapshot
 
 
 class ServiceMaker(Maker):
-    """Gives StartKVServer the solution's Raft."""
+    """Gives a server the solution's Raft."""
 
     modules = ("raft.api", "raft.persister")
 
@@ -63,7 +63,7 @@ class ServiceMaker(Maker):
 
     def make(self, functions: Mapping[str, Callable[..., Any]], role: str, *args: Any) -> list[Any]:
         """Return a server and its Raft, or a clerk."""
-        if role == "clerk":
+        if role.endswith("clerk"):
             return super().make(functions, role, *args)
         self._raft_maker = self._observed_raft.RaftMaker(functions["raft"], (0, 0), self._observer)
         self._import("kvraft.api").use_raft(self._raft_maker)
@@ -71,7 +71,7 @@ class ServiceMaker(Maker):
         return [server, self._raft_maker.unwrap(server.rf)] if hasattr(server, "rf") else [server]
 
     def before_kill(self) -> None:
-        """Close the server's applyCh soon, as kvraft.config does, because Kill may wait for its reader."""
+        """Close the server's applyCh soon, as a ServiceGroup does, because Kill may wait for its reader."""
         self._import("threading").Timer(0.2, self._raft_maker.close).start()
 
     def threads_without_kill(self) -> list[threading.Thread]:
