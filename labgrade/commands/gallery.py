@@ -1,7 +1,8 @@
 """The gallery: broken solutions, each with a mistake that students make, and the lab's test that catches it.
 
-Each is a file in `tests/harness/staff/solutions/broken/`, or for a later lab in `broken_services/`. A course has its
-own files or folders in the policy's folder `broken`. This module reads the last paragraph of each docstring:
+Each is a file in `tests/harness/staff/solutions/broken/`, or for a later lab in `broken_services/` or
+`broken_shards/`. A course has its own files or folders in the policy's folder `broken`. This module reads the last
+paragraph of each docstring:
 
     '''Half of the votes make a leader.
 
@@ -62,7 +63,11 @@ SELDOM = 0.05  # the share of a test's trials that may fail although the docstri
 MAX_SCENARIOS = 3000  # of one hunt
 HOPELESS = 2  # a bug that so many hunts do not find is not hunted again
 OWN_FOLDERS = ("broken", "staff/broken", "staff/broken_services")  # for courses without the key `broken`
-FOLDERS = (GALLERY, GALLERY.with_name("broken_services"), *(HARNESS_TESTS / folder for folder in OWN_FOLDERS))
+FOLDERS = (
+    GALLERY,
+    *map(GALLERY.with_name, ("broken_services", "broken_shards")),
+    *(HARNESS_TESTS / folder for folder in OWN_FOLDERS),
+)
 
 
 @dataclass(frozen=True)

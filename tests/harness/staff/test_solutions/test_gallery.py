@@ -31,6 +31,9 @@ SLOW_TESTS = (
     "TestSnapshotSize",
     "TestSnapshotUnreliable",
     "TestSnapshotRecover",
+    "TestConcurrent1",
+    "TestConcurrent3",
+    "TestUnreliable2",
 )
 SLOW_SOLUTIONS = ("election_timeout_too_short", "sends_without_pause", "truncates_on_old_append_entries")
 
@@ -43,8 +46,7 @@ def test_gallery_is_large_enough() -> None:
 @pytest.mark.parametrize("bug", GALLERY, ids=lambda bug: bug.name)
 def test_tests_named_in_gallery_docstrings_exist(bug: Bug) -> None:
     for test, _ in bug.caught_by:
-        assert f"def {test}(" in (REPOSITORY / f"tests/test_{test[-2:].lower()}.py").read_text()
-        assert test.endswith(bug.part)
+        assert f"def {test}(" in (REPOSITORY / f"tests/test_{bug.part.lower()}.py").read_text()
 
 
 def broken_solutions() -> Iterator[Any]:
@@ -124,7 +126,7 @@ def test_bug_counts_as_missed_only_if_failures_are_too_rare(caught: int, trials:
 @pytest.mark.parametrize(
     ("arguments", "complaint"),
     [
-        (["-m", "4A"], "-m '4A' selects none of the parts 2A, 2B, 2C, 2D, 3A, 3B"),
+        (["-m", "5A"], "-m '5A' selects none of the parts 2A, 2B, 2C, 2D, 3A, 3B"),
         (["-m", "2A or ("], "-m '2A or ('"),
         (
             ["-m", "not 2A", "--only", "needs_all_votes"],
@@ -152,7 +154,7 @@ def test_gallery_files_are_not_executed(tmp_path: Path) -> None:
     ("old", "new", "complaint"),
     [
         ("Part: 2B\n", "", "has no line 'Part: 2A'"),
-        ("Part: 2B", "Part: 4A", "has no line 'Part: 2A'"),
+        ("Part: 2B", "Part: 5A", "has no line 'Part: 2A'"),
         ("Caught by: TestBackup2B: apply error\n", "", "needs 'Caught by: TEST: MESSAGE', or 'Caught by: nothing'"),
         ("Caught by: TestBackup2B: apply error", "Caught by: nothing", "needs 'Rate: N%' if, and only if"),
         ("Rate: 40%", "", "needs 'Rate: N%' if, and only if"),

@@ -1,6 +1,6 @@
 """Count how many failures get a correct diagnosis: `python tests/harness/staff/tools/check_causes.py [PATH ...]`.
 
-Each PATH is a Raft, a key/value service, or a folder of them; without any, the gallery (`broken/`, `broken_services/`),
+Each PATH is a Raft, a service, or a folder of them; without any, the gallery (the folders `broken*/`),
 `student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
 last paragraph of a broken solution's docstring (in `server.py`, if a service is a folder) says what to expect:
 
@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import argparse
 import ast
+import functools
 import re
 import sys
 import warnings
@@ -29,8 +30,8 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
-from labrun.labs import lab_of_part  # noqa: E402
-from labrun.labs.lab3 import SERVICE  # noqa: E402
+from labrun.labs import LABS  # noqa: E402
+from labrun.labs.record import Lab  # noqa: E402
 from labrun.record import COSTLY, cause_of, message_of  # noqa: E402
 from labrun.solution import locate  # noqa: E402
 from labrun.solution.solutions import Solutions  # noqa: E402
@@ -38,7 +39,7 @@ from labrun.trials.evidence import explain  # noqa: E402
 from labrun.trials.trial_run import LabTest  # noqa: E402
 from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
 
-FOLDERS = ("broken", "broken_services", "student_mistakes", "styles", "right", "service_styles")
+FOLDERS = ("broken", "broken_services", "broken_shards", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
 TESTS_OF_PASSING_SERVICES = ("TestOnePartition3A", "TestSnapshotUnreliableRecoverConcurrentPartition3B")
 
@@ -59,19 +60,24 @@ class Raft(NamedTuple):
 
 
 def is_service(path: Path) -> bool:
-    return "StartKVServer" in path.read_text()
+    return any(name in path.read_text() for name in ("StartKVServer", "StartServer"))
+
+
+@functools.cache
+def lab_and_file_of(test: str) -> tuple[Lab, Path]:
+    files = ((lab, lab.tests / part.file) for lab in LABS for part in lab.parts)
+    return next((lab, file) for lab, file in files if f"def {test}(" in file.read_text())
 
 
 @paused_garbage_collector()
 def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, recorded: bool = True) -> Diagnosed:
     """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
 
-    In lab 3, the other half is the reference. Unless `recorded`, the causes are those that real threads would get.
+    The lab's other pieces are references. Unless `recorded`, the causes are those that real threads would get.
     """
-    raft, kvraft = ("raft/raft.py", str(path)) if is_service(path) else (str(path), "kvraft")
-    service = [locate.find(kvraft, REPOSITORY, SERVICE)] if SERVICE in lab_of_part(test[-2:]).pieces else []
-    found = Solutions.of(locate.find(raft, REPOSITORY), *service)
-    file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
+    lab, file = lab_and_file_of(test)
+    own = lab.subject if is_service(path) else lab.pieces[0]
+    found = Solutions.of(*(locate.find(str(path) if p == own else p.default, REPOSITORY, p) for p in lab.pieces))
     trial = VirtualTrial(
         found, file, test, seed, lambda line: None, keep_journal=True, paper=True, paper_only_warns=True
     )
@@ -126,7 +132,7 @@ def _tests(raft: Raft, whole_parts: bool) -> Sequence[str]:
     tests = raft.tests or (TESTS_OF_PASSING_SERVICES if is_service(raft.path) else TESTS_OF_PASSING_RAFTS)
     if not whole_parts:
         return tests
-    files = sorted({REPOSITORY / f"tests/test_{test[-2:].lower()}.py" for test in tests})
+    files = sorted({lab_and_file_of(test)[1] for test in tests})
     return [test for file in files for test in re.findall(r"^def (Test\w+)", file.read_text(), re.MULTILINE)]
 
 
