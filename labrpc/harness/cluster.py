@@ -13,7 +13,6 @@ import random
 import string
 import threading
 import time
-import types
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
@@ -59,10 +58,6 @@ class Cluster(Supervisor):
         first = self._numbers_of_groups[-1].stop if self._numbers_of_groups else 0
         self._numbers_of_groups.append(range(first, first + n))
         return self._numbers_of_groups[-1]
-
-    def _server_of(self, tb: types.TracebackType | None) -> int | None:
-        """The solution's `me` counts within a group, so it names a server only while there is one group."""
-        return super()._server_of(tb) if len(self._numbers_of_groups) == 1 else None
 
     # --- ending servers ---
 

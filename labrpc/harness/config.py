@@ -109,6 +109,10 @@ class BaseConfig(Cluster):
         self._observer.added_group(group.numbers, group.name)
         return group
 
+    def _where_is(self, server: int | None) -> str:
+        group = next((group for group in self._groups if server in group.numbers), None)
+        return f"at server {server} of {group.name}, " if group and len(self._groups) > 1 else ""
+
     def __enter__(self) -> Self:
         self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
         return self

@@ -108,6 +108,8 @@ class Group:
         with self._mu:
             saved = self._saved[i]
             persister = self._saved[i] = saved.Copy(saves) if saved else Persister(saves)
+        for given in (persister, *ends):
+            given._server_number = number  # type: ignore[attr-defined]
 
         server = labrpc.MakeServer()
         for service in self._make_server(i, instance, ends, persister):

@@ -22,6 +22,8 @@ Observer = Callable[[bytes, bytes], None]
 class Persister:
     """The storage of one server."""
 
+    _server_number: int | None = None  # see labrpc.harness.threads.number_of
+
     def __init__(self, observer: Observer | None = None) -> None:
         self._observer = observer
         self._mu = threading.Lock()

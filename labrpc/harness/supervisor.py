@@ -107,14 +107,19 @@ class Supervisor:
             self._fail_later(e)
         elif e is not None and (self._trial.failure is None or self._trial.failure.__cause__ is not e):
             what, where = describe_exception(e), innermost_line(args.exc_traceback)
-            self._observer.died(self._server_of(args.exc_traceback), name, what, where)
+            server = self._server_of(args.exc_traceback)
+            self._observer.died(server, name, what, where)
             failure = LabFailure(
                 f"thread {name!r} died: {what}",
-                f"{where}, at {self.seconds():.2f} s",
+                f"{self._where_is(server)}{where}, at {self.seconds():.2f} s",
                 cause="memory" if isinstance(e, MemoryError) else "died",
             )
             failure.__cause__ = e
             self._fail_later(failure)
+
+    def _where_is(self, server: int | None) -> str:
+        """Return the words that tell a server from those with the same `me`, if there are any."""
+        return ""
 
     def _threads(self) -> list[threading.Thread]:
         """Return the running threads that were started during this test."""

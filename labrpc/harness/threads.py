@@ -11,7 +11,7 @@ follows `self.mu.acquire()` without a `release()` in between, unless it waits on
 that are taken in other ways are not found, but an RLock and a simulated lock know their thread.
 
 A thread without a name of its own is called by its server and its function, if its stack has an object with a number
-`me`.
+`me`. So is any thread of a server whose `me` is not its number in the trial: its own name may contain `me`.
 """
 
 from __future__ import annotations
@@ -108,13 +108,13 @@ class Stacks:
         return _place(next(chain(own, library, frames))) if frames else None
 
     def name(self, thread: Thread) -> str:
-        """The thread's name; or its server and function, if Python has named the thread."""
-        if not _DEFAULT_NAME.fullmatch(thread.name):
-            return thread.name
-        for frame in reversed(self._frames.get(thread, [])):
-            server = _server(frame.f_locals.get("self")) if is_of_program(frame) else ""
-            if server:
-                return f"{server} {function_of(frame).rpartition('.')[2]}"
+        """The thread's name; or its server and function, if Python has named the thread or the name may mislead."""
+        for frame in filter(is_of_program, reversed(self._frames.get(thread, []))):
+            owner = frame.f_locals.get("self")
+            if (number := number_of(owner)) is not None:
+                if number == _attribute(owner, "me") and not _DEFAULT_NAME.fullmatch(thread.name):
+                    break
+                return f"server {number} {function_of(frame).rpartition('.')[2]}"
         return thread.name
 
     def is_idle(self, thread: Thread) -> bool:
@@ -200,20 +200,42 @@ class Stacks:
 
 
 def server_at(frame: FrameType | None) -> int | None:
-    """The number of the server in whose method the thread is: the innermost object's `me`, or Make's argument `me`.
+    """The number of the server in whose method the thread is: by the innermost object with `me`, or Make's argument.
 
     None if there is none.
     """
     while frame is not None:
         code = frame.f_code
-        if "me" in code.co_varnames[: code.co_argcount] and type(number := frame.f_locals.get("me")) is int:
-            return number
+        if "me" in code.co_varnames[: code.co_argcount] and type(me := frame.f_locals.get("me")) is int:
+            return _number_among(list(frame.f_locals.values()), me)
         for name in (*code.co_varnames[: code.co_argcount][:1], *code.co_freevars):
-            me = _attribute(frame.f_locals.get(name), "me")
-            if type(me) is int:
-                return me
+            if (number := number_of(frame.f_locals.get(name))) is not None:
+                return number
         frame = frame.f_back
     return None
+
+
+def number_of(server: object) -> int | None:
+    """The number in the trial of an object with a number `me`; None for other objects. Runs no code of the program.
+
+    `me` counts within a group. The ends, the persister and the Raft that the harness gives to a server know its number.
+    """
+    me = _attribute(server, "me")
+    if type(me) is not int:
+        return None
+    try:
+        values = list(object.__getattribute__(server, "__dict__").values())
+    except AttributeError:
+        values = [_attribute(server, name) for name in _attribute(server, "__slots__") or ()]
+    return _number_among(values, me)
+
+
+def _number_among(values: Iterable[Any], me: int) -> int:
+    for value in values:
+        given = value[0] if type(value) in (list, tuple) and value else value
+        if "_server_number" in vars(type(given)) and given._server_number is not None:
+            return int(given._server_number)
+    return me
 
 
 def held_at(frame: FrameType | None) -> list[str]:
@@ -334,10 +356,5 @@ def _without_condition(lock: Any) -> Any:
 def _name_of_lock(frame: FrameType, path: str) -> str:
     """`self.mu` is called mu of server 2."""
     owner, _, attribute = path.rpartition(".")
-    server = _server(_value(frame, owner)) if owner else ""
-    return f"{attribute} of {server}" if server else path
-
-
-def _server(owner: Any) -> str:
-    me = _attribute(owner, "me")
-    return f"server {me}" if type(me) is int else ""
+    number = number_of(_value(frame, owner)) if owner else None
+    return path if number is None else f"{attribute} of server {number}"

@@ -11,14 +11,13 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labrpc.harness.threads import Stacks
+from labrpc.harness.threads import Stacks, number_of
 from labrun.lab_files import harness_of
 from labrun.labs import DEFAULT_LAB
 from labrun.moved_modules import MOVED_MODULES
 from labrun.solution.load import add_entry_points, check_offers, load_error
 from labrun.solution.locate import Solution
 from labsim import SimulationError, World
-from labsim.race.attributes import attribute
 from labsim.scheduler.core import Schedule, WakeUpLatency
 from labsim.scheduler.thread_dump import ThreadState
 
@@ -64,8 +63,8 @@ class Watched:
 
 def server_of(obj: object) -> str:
     """Name the server that an object of the solution represents ("server 2"), or return ""."""
-    me = attribute(obj, "me")
-    return f"server {me}" if isinstance(me, int) else ""
+    number = number_of(obj)
+    return "" if number is None else f"server {number}"
 
 
 def stacks_of(threads: Sequence[ThreadState]) -> Stacks:
