@@ -10,10 +10,11 @@ such as KeyboardInterrupt.
 from __future__ import annotations
 
 import functools
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun.hunt.plan import Habits, Outcome, Plan, ScenarioTrial
+from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
@@ -50,6 +51,10 @@ class Target:
     def habits(self) -> Habits:
         """The solutions' habits. The first access runs the probe."""
         return self.plan.probe(self.solutions)
+
+    def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
+        """Return the patterns whose situations can occur in the solutions' design."""
+        return [pattern for pattern in patterns if pattern.needs not in self.habits.lacks]
 
     def trial(
         self,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any, NamedTuple, Protocol
@@ -45,6 +45,8 @@ class Pattern(NamedTuple):
     is_sign: Callable[[Any], bool] = lambda situation: True  # of its situation, if the waits do not prove it
     text: str = ""  # of its situation, in place of the docstring of `steps`
     is_sign_enough: bool = False  # whether the sign proves the situation even if a step has waited in vain
+    needs: str = ""  # a trait without which the situation cannot occur (Habits.lacks)
+    is_late: bool = False  # whether the first round runs it after the others
 
     def has_reached(self, outcome: Outcome) -> bool:
         """Return whether a run of the pattern has reached its situation."""
@@ -66,6 +68,10 @@ class Habits(Protocol):
     @property
     def unchecked(self) -> Sequence[str]:
         """The rules that do not apply to the solution, with the reasons."""
+
+    @property
+    def lacks(self) -> Collection[str]:
+        """The traits that the solution's design does not have. The lab names them."""
 
 
 @dataclass(eq=False, kw_only=True)

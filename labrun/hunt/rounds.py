@@ -23,7 +23,7 @@ class Tries:
 class Rounds:
     """Each round has all patterns in a random order. After `plain_rounds` rounds comes one with varied scenarios.
 
-    A pattern is varied only after it has reached its situation.
+    The first round ends with the late patterns. A pattern is varied only after it has reached its situation.
     """
 
     def __init__(self, rng: Random, plan: Plan, patterns: Sequence[Pattern], *, plain_rounds: int) -> None:
@@ -45,6 +45,8 @@ class Rounds:
         if not self._due:
             self._round += 1
             self._due = self._rng.sample(self._patterns, len(self._patterns))
+            if self._round == 1:
+                self._due.sort(key=lambda pattern: not pattern.is_late)
         pattern = self._due.pop()
         scenario = self._plan.from_pattern(self._rng, pattern)
         is_varied = self._round % (self._plain_rounds + 1) == 0 and self.tries[pattern.situation].is_reached

@@ -8,16 +8,17 @@ Shrinking first replaces the waits of a scenario by pauses of the same length, w
 
 from __future__ import annotations
 
+import functools
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
 
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Outcome, Plan
+from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.rounds import Rounds, Tries
 from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import Scenario
@@ -65,17 +66,22 @@ class Hunt:
     cpu_began: float = field(default_factory=time.process_time)
     _seen: Counter[Hashable] = field(default_factory=Counter, init=False)  # in how many scenarios
     _examples: dict[Hashable, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
-    _patterns: Rounds = field(init=False)
-    _boundaries: Rounds = field(init=False)
 
-    def __post_init__(self) -> None:
-        plan, name = self.target.plan, f"{self.seed}:{self.target.test}"
-        self._patterns = Rounds(Random(f"{name}:patterns"), plan, plan.patterns, plain_rounds=1)
-        self._boundaries = Rounds(Random(f"{name}:boundaries"), plan, plan.boundaries, plain_rounds=3)
+    @functools.cached_property
+    def _patterns(self) -> Rounds:
+        return self._rounds("patterns", self.target.plan.patterns, plain_rounds=1)
+
+    @functools.cached_property
+    def _boundaries(self) -> Rounds:
+        return self._rounds("boundaries", self.target.plan.boundaries, plain_rounds=3)
+
+    def _rounds(self, name: str, patterns: Iterable[Pattern], *, plain_rounds: int) -> Rounds:
+        rng = Random(f"{self.seed}:{self.target.test}:{name}")
+        return Rounds(rng, self.target.plan, self.target.possible(patterns), plain_rounds=plain_rounds)
 
     @property
     def coverage(self) -> dict[str, Tries]:
-        """For the situation of each pattern and boundary: how often it was tried, and whether it was reached."""
+        """For each situation that the design allows: how often it was tried, and whether it was reached."""
         return self._patterns.tries | self._boundaries.tries
 
     @property

@@ -32,6 +32,7 @@ class Step(NamedTuple):
     beats: float = 0  # intervals between the solution's heartbeats
     timeouts: float = 0  # the solution's longest election timeouts
     at: int = 0  # an index in the log
+    needs: str = ""  # a trait; a solution that lacks it skips the step (Habits.lacks)
 
     @property
     def awaits_a_state(self) -> bool:

@@ -143,6 +143,9 @@ class HuntRunner(ItemRunner):
         self.print_line(f"  {habits.summary}")
         rest = f"; hunt longer to try {untried} more" if untried else ""
         self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
+        plan = self._target.plan
+        if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
+            self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
         for situation, tries in coverage.items():
             if tries.count and not tries.is_reached:
                 self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")

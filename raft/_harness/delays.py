@@ -5,6 +5,9 @@
     cfg.delays.hold_service(2, 9)                              # server 2's service stops at index 9
     cfg.delays.stop_holding()                                  # later messages overtake the held ones
     cfg.delays.release()                                       # the held messages arrive, in any order
+    cfg.delays.release([0], "AppendEntries")                   # only these arrive, in their order
+
+A method may have a condition on a field of its request: "AppendEntries with Snapshot", "AppendEntries without Entries".
 
 The lab's network delays a request by at most 26 ms, but Raft must tolerate any delay (section 2 of the paper). A held
 request arrives even if its sender has crashed, or if its receiver has been restarted. A message that is not released
@@ -18,11 +21,13 @@ import time
 from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 
+import labgob
 import labrpc
 
 __tracebackhide__ = True
 
 SLOW_SERVICE = 0.05  # s for each message
+ORDER_GAP = 0.001  # s between messages that arrive in their order
 MAX_SERVICE_HOLD = 0.8  # s; after a second, labwatch warns of a snapshot that is not applied
 
 
@@ -41,6 +46,7 @@ class _Held:
     """A message or a service that waits for its release."""
 
     sender: int
+    request: labrpc.Request | None = None  # None for a service
     gate: labrpc.Gate = field(default_factory=labrpc.Gate)
     arrives: bool = False
 
@@ -85,15 +91,18 @@ class Delays:
         with self._mu:
             self._holds.clear()
 
-    def release(self, senders: Collection[int] | None = None) -> None:
-        """Let the held messages arrive: all, or those of some senders."""
-        self._note("release the held messages" + (f" from {sorted(senders)}" if senders is not None else ""))
-        self._end_holds(senders, arrive=True)
+    def release(self, senders: Collection[int] | None = None, method: str = "") -> None:
+        """Let the held messages arrive in any order: all, or those of some senders.
 
-    def lose(self) -> None:
-        """Lose the held messages."""
-        self._note("lose the held messages")
-        self._end_holds(None, arrive=False)
+        With a method, only its messages arrive, 1 ms apart and in the order in which they were held.
+        """
+        self._note(f"release {_describe(senders, method)}")
+        self._end_holds(senders, method, arrive=True)
+
+    def lose(self, senders: Collection[int] | None = None, method: str = "") -> None:
+        """Lose the held messages: all, or those of some senders and of one method."""
+        self._note(f"lose {_describe(senders, method)}")
+        self._end_holds(senders, method, arrive=False)
 
     def slow_services(self, servers: Collection[int]) -> None:
         """From now on, the services of exactly these servers take 50 ms for each message on applyCh (lab 2)."""
@@ -117,7 +126,7 @@ class Delays:
         if self._net.detain is not None or self._service_holds or self._held:
             with self._mu:
                 self._holds.clear()
-            self._end_holds(None, arrive=False)
+            self._end_holds(None, "", arrive=False)
 
     def _add(self, hold: _Hold) -> None:
         what = " ".join(filter(None, [hold.method, "replies" if hold.is_reply else "requests"]))
@@ -126,15 +135,18 @@ class Delays:
             self._holds.append(hold)
         self._net.detain = self._detain
 
-    def _end_holds(self, senders: Collection[int] | None, *, arrive: bool) -> None:
+    def _end_holds(self, senders: Collection[int] | None, method: str, *, arrive: bool) -> None:
         with self._mu:
-            ended = [held for held in self._held if senders is None or held.sender in senders]
+            ended = [h for h in self._held if (senders is None or h.sender in senders) and _is_of(h.request, method)]
             self._held = [held for held in self._held if held not in ended]
-            for server in list(self._service_holds) if senders is None else senders:
-                self._service_holds.pop(server, None)
+            if not method:
+                for server in list(self._service_holds) if senders is None else senders:
+                    self._service_holds.pop(server, None)
         for held in ended:
             held.arrives = arrive
             held.gate.open()
+            if arrive and method:
+                time.sleep(ORDER_GAP)
 
     def _detain(self, request: labrpc.Request, is_reply: bool) -> bool:
         """Wait while a message is held, and return whether it goes on."""
@@ -143,17 +155,35 @@ class Delays:
             return True
         called = self._endnames[caller].index(request.endname)
         sender, receiver = (called, caller) if is_reply else (caller, called)
-        method = _plainly(request.method.rpartition(".")[2])
         with self._mu:
             if not any(
-                (hold.is_reply, _plainly(hold.method) or method) == (is_reply, method)
+                hold.is_reply == is_reply
                 and sender in hold.senders
                 and receiver in hold.receivers
+                and _is_of(request, hold.method)
                 for hold in self._holds
             ):
                 return True
-            self._held.append(held := _Held(sender))
+            self._held.append(held := _Held(sender, request))
         return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
+
+
+def _is_of(request: labrpc.Request | None, method: str) -> bool:
+    """Whether a request has this method, and meets the method's condition. The empty method means everything."""
+    if not method:
+        return True
+    name, *condition = method.split()
+    if request is None or _plainly(name) != _plainly(request.method.rpartition(".")[2]):
+        return False
+    if not condition:
+        return True
+    args = labgob.decode_plain(request.args)
+    return bool(type(args) is dict and args.get(condition[-1])) == (condition[0] == "with")
+
+
+def _describe(senders: Collection[int] | None, method: str) -> str:
+    messages = f"the held messages of {method}" if method else "the held messages"
+    return messages if senders is None else f"{messages} from {sorted(senders)}"
 
 
 def _plainly(method: str) -> str:

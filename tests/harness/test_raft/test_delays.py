@@ -109,6 +109,26 @@ def test_held_replies_are_released_by_sender_or_lost(cluster: Cluster) -> None:
     assert cluster.rafts[2].received == ["two"]
 
 
+def test_held_messages_are_released_or_lost_by_method(cluster: Cluster) -> None:
+    cluster.delays.hold_requests([0, 2], [1])
+    vote, entries = cluster.call_until_held(0, 1, "vote"), cluster.call_until_held(0, 1, "entries", "Append_entries")
+    other = cluster.call_until_held(2, 1, "other")
+    cluster.delays.release([0], "AppendEntries")
+    entries.join()
+    cluster.delays.lose([0], "RequestVote")
+    vote.join()
+    cluster.delays.release()
+    other.join()
+    assert cluster.results == {"entries": True, "vote": False, "other": True}
+
+
+@pytest.mark.parametrize(("condition", "passing", "held"), [("with", "", "text"), ("without", "text", "")])
+def test_method_may_have_a_condition(cluster: Cluster, condition: str, passing: str, held: str) -> None:
+    cluster.delays.hold_requests([0], [1], f"RequestVote {condition} Text")
+    assert cluster.call(0, 1, passing)
+    cluster.call_until_held(0, 1, held)
+
+
 def test_message_that_is_never_released_is_lost(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(labrpc, "LONG_DELAY_MS", 1)
     cluster.delays.hold_requests([0], [1])

@@ -7,7 +7,7 @@
     phrases       short forms of steps, for both kinds of patterns
     scenario      how steps become lines of a lab test
     waits         the states for which steps wait
-    habits        the solution's timers and names, with which steps scale their pauses and hold messages
+    habits        the solution's timers, names and traits, which the steps follow
     situations    what a scenario has brought about, so that the hunt can prefer what it has rarely seen
 
 **Correct Rafts pass.** After the last step, all servers are restarted and connected, and all delays end. Then there

@@ -15,17 +15,26 @@ from random import Random
 
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.habits import OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
+    NO_ELECTION,
+    NO_ENTRIES,
     applied,
     beats,
+    catch_snapshot,
+    deliver_snapshot,
     elect,
+    fill,
     hold_only,
     lose_held,
     maybe,
+    needless_snapshot,
+    only_with,
     replies,
     requests,
+    snapshot_behind_entries,
     stored,
     timed_out,
 )
@@ -35,32 +44,18 @@ from raft.config import SnapShotInterval
 OFFSETS = (-1, 0, 1)
 TAILS = (0, 0, 1, 3)  # entries in the leader's log after those that a boundary needs
 
-NO_ENTRIES = requests(LEADER, FOLLOWER, "AppendEntries")  # so that the follower gets only snapshots
-NO_ELECTION = requests(FOLLOWER)  # so that the follower deposes no leader
-
-
-def _fill(at: int, roles: int = 0) -> Step:
-    return Step("fill", roles=roles, at=at)
-
 
 def _agree(at: int) -> Iterator[Step]:
     """All connected servers apply the entries up to an index, and not by way of a snapshot."""
     for index in range(FIRST_SNAPSHOT - 1, at, SnapShotInterval):
-        yield from (_fill(index), stored(EVERY_ROLE))
-    yield from (_fill(at), applied(EVERY_ROLE))
-
-
-def _snapshot_arrives(rng: Random, index: int, *, needs_refusal: bool = True) -> Iterator[Step]:
-    """Wait for the snapshot. A leader that advances nextIndex when it sends needs the follower's refusal first."""
-    if needs_refusal and rng.random() < 0.5:
-        yield from (applied(LEADER, index), *hold_only(NO_ELECTION))
-    yield Step("await_snapshot", roles=FOLLOWER, at=index, pause=10)
+        yield from (fill(index), stored(EVERY_ROLE))
+    yield from (fill(at), applied(EVERY_ROLE))
 
 
 def _diverge(agreed: int, end: int) -> Iterator[Step]:
     """Give FOLLOWER entries after `agreed` and up to `end` that no other server has. It is disconnected afterwards."""
     yield from _agree(agreed)
-    yield from (Step("cut", roles=LEADER), _fill(end, LEADER), NEW_LEADER, Step("cast"))
+    yield from (Step("cut", roles=LEADER), fill(end, LEADER), NEW_LEADER, Step("cast"))
 
 
 def _use_follower(rng: Random) -> Iterator[Step]:
@@ -84,12 +79,11 @@ def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
     last = max(index, end) + rng.choice(TAILS)
     if boundary.conflicts:
         yield from _diverge(agreed, end)
-        yield from (_fill(last), applied(LEADER), NO_ELECTION, NO_ENTRIES, Step("join_all"))
+        yield from (fill(last), applied(LEADER), NO_ELECTION, NO_ENTRIES, Step("join_all"), *deliver_snapshot(index))
     else:
-        yield from _agree(agreed)
-        yield from (replies(EVERY_ROLE, LEADER), _fill(end), stored(FOLLOWER))
-        yield from hold_only(NO_ELECTION, NO_ENTRIES, _fill(last))
-    yield from _snapshot_arrives(rng, index, needs_refusal=boundary.offset < 0 and not boundary.conflicts)
+        if index > FIRST_SNAPSHOT:  # the two snapshots get different terms
+            yield from (*_agree(FIRST_SNAPSHOT), Step("bounce"), Step("await_election"), Step("cast"))
+        yield from (*_agree(agreed), *needless_snapshot(index, end, last))
     yield from _use_follower(rng)
 
 
@@ -99,17 +93,17 @@ def prev_log_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step
     if boundary.conflicts:
         yield from _diverge(index, index + rng.randint(1, 4))
         if prev > index:  # the next leader begins at the end of its own log
-            yield from (_fill(prev), applied(EVERY_ROLE), Step("bounce", roles=LEADER), NEW_LEADER, Step("cast"))
-        yield from (_fill(prev + rng.randint(1, 3)), Step("join_all", beats=3))
+            yield from (fill(prev), applied(EVERY_ROLE), Step("bounce", roles=LEADER), NEW_LEADER, Step("cast"))
+        yield from (fill(prev + rng.randint(1, 3)), Step("join_all", beats=3))
     else:
         yield from _agree(prev)
         last = max(index, prev) + rng.choice(TAILS)
         if rng.random() < 0.5:
-            yield from (NO_ELECTION, NO_ENTRIES, beats(1.1), _fill(last), beats(1.1), Step("stop_holding"))
-            yield from (applied(FOLLOWER), _fill(last + rng.choice(TAILS)), applied(FOLLOWER))
+            yield from (NO_ELECTION, NO_ENTRIES, beats(1.1), fill(last), beats(1.1), Step("stop_holding"))
+            yield from (applied(FOLLOWER), fill(last + rng.choice(TAILS)), applied(FOLLOWER))
             yield from (*maybe(rng, Step("bounce", roles=FOLLOWER)), Step("release", roles=LEADER, beats=1))
         else:  # the leader makes its snapshot late, and repeats the entries
-            yield from (Step("hold_service", roles=LEADER, at=index), replies(FOLLOWER), _fill(last))
+            yield from (Step("hold_service", roles=LEADER, at=index), replies(FOLLOWER), fill(last))
             yield from (applied(FOLLOWER), Step("stop_holding", beats=1.5))
     yield from _use_follower(rng)
 
@@ -123,7 +117,7 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
         yield from _diverge(agreed, agreed + rng.randint(1, 4))
     else:
         yield from (*_agree(agreed), Step("crash", roles=FOLLOWER))
-    yield from (_fill(max(index, agreed + boundary.conflicts) + rng.choice(TAILS)), applied(EVERY_ROLE))
+    yield from (fill(max(index, agreed + boundary.conflicts) + rng.choice(TAILS)), applied(EVERY_ROLE))
     if boundary.is_installed:
         yield from (Step("restart", roles=FIFTH), applied(FIFTH), *elect(FIFTH), *lose_held())
     elif rng.random() < 0.6:
@@ -134,40 +128,27 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
 
 
 def applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
-    """The follower applies entries, and then gets a snapshot: a late copy, or one that the leader thinks it needs."""
-    yield from _agree(index - rng.randint(2, 4))
-    may_have_installed = boundary.offset > 0 or (boundary.offset == 0 and not boundary.is_busy)
-    steps = _late_copy if may_have_installed and rng.random() < 0.5 else _first_copy
-    yield from steps(rng, index, boundary)
-    yield from _resume_service(rng)
-
-
-def _first_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
-    """The leader makes its snapshot when the follower has applied entries, and misses the follower's replies."""
-    ahead = rng.choice(TAILS) if boundary.is_busy and boundary.offset >= 0 else 0  # committed, and not yet applied
+    """The follower applies entries, and then gets a snapshot: a late one, or one that the leader thinks it needs."""
     position = index + boundary.offset
-    yield from (NO_ENTRIES, Step("hold_service", roles=LEADER, at=index), _fill(position + ahead), applied(OTHER))
+    ahead = rng.choice(TAILS) if boundary.is_busy and boundary.offset >= 0 else 0  # committed, and not yet applied
+    end = position + ahead
+    yield from _agree(index - rng.randint(2, 4))
+    if boundary.is_busy:
+        yield Step("hold_service", roles=FOLLOWER, at=position)
+    may_have_installed = boundary.offset > 0 or (boundary.offset == 0 and not boundary.is_busy)
+    if may_have_installed and rng.random() < 0.5:
+        second_copy = requests(LEADER, FOLLOWER), fill(end), *catch_snapshot(index), Step("stop_holding")
+        yield from only_with(OVERTAKING, *second_copy, applied(FOLLOWER, position))
+    elif boundary.offset >= 0 and (may_have_installed or rng.random() < 0.6):  # some leaders ignore the late replies
+        entries = *snapshot_behind_entries(index, end, end), Step("release", roles=LEADER, method="AppendEntries")
+        yield from only_with(PIPELINING, *entries, applied(FOLLOWER, position))
+    # If no snapshot is held yet, the leader makes it when the follower has applied the entries, and misses the replies.
+    yield from (NO_ENTRIES, Step("hold_service", roles=LEADER, at=index), fill(end), applied(OTHER))
     yield from hold_only(NO_ELECTION)
     if boundary.offset >= 0:
         yield replies(FOLLOWER)
-    yield from _apply_until(position, is_busy=boundary.is_busy)
-    yield from (NO_ENTRIES, Step("release", roles=LEADER), _fill(index + rng.choice(TAILS)))
-    yield from _snapshot_arrives(rng, index, needs_refusal=boundary.offset < 0)
-
-
-def _late_copy(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
-    """The follower installs the second copy of a snapshot and applies entries. Then the first copy arrives."""
-    position = index + boundary.offset
-    yield from (NO_ENTRIES, _fill(position), applied(LEADER))
-    yield from hold_only(NO_ELECTION, requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2), Step("stop_holding"))
-    yield from _apply_until(position, is_busy=boundary.is_busy)
-    yield Step("release", roles=LEADER, pause=10)
-
-
-def _apply_until(position: int, *, is_busy: bool) -> Iterator[Step]:
-    if is_busy:
-        yield Step("hold_service", roles=FOLLOWER, at=position)
-    yield applied(FOLLOWER, position)
+    yield from (applied(FOLLOWER, position), NO_ENTRIES, Step("release", roles=LEADER), fill(index + rng.choice(TAILS)))
+    yield from (*deliver_snapshot(index), *_resume_service(rng))
 
 
 def lagging_applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
@@ -175,9 +156,9 @@ def lagging_applier(rng: Random, index: int, boundary: Boundary) -> Iterator[Ste
     position = FIRST_SNAPSHOT + boundary.offset
     yield from _agree(position - rng.randint(1, 3))
     yield Step("hold_service", roles=FOLLOWER, at=position)
-    yield from (_fill(position + rng.choice([0, 1, 3, 4, 5])), applied(FOLLOWER, position), NO_ELECTION, NO_ENTRIES)
-    yield _fill(SECOND_SNAPSHOT + rng.choice(TAILS))
-    yield from _snapshot_arrives(rng, SECOND_SNAPSHOT)
+    yield from (fill(position + rng.choice([0, 1, 3, 4, 5])), applied(FOLLOWER, position), NO_ELECTION, NO_ENTRIES)
+    yield fill(SECOND_SNAPSHOT + rng.choice(TAILS))
+    yield from deliver_snapshot(SECOND_SNAPSHOT)
     yield from _resume_service(rng)
 
 
@@ -214,9 +195,17 @@ def _draw_steps(boundary: Boundary, rng: Random) -> Iterator[Step]:
 
 
 def pattern_for(boundary: Boundary) -> Pattern:
+    """Return the boundary's pattern. One with five servers is late, because it costs about twice as much."""
     servers = 5 if boundary.is_installed else 3  # a majority commits while the follower and the next leader are away
     steps = functools.partial(_draw_steps, boundary)
-    return Pattern(steps, (servers,), lambda seen: seen == boundary, str(boundary), is_sign_enough=True)
+    return Pattern(
+        steps,
+        (servers,),
+        lambda seen: seen == boundary,
+        str(boundary),
+        is_sign_enough=True,
+        is_late=boundary.is_installed,
+    )
 
 
 BOUNDARIES = [pattern_for(boundary) for boundary in _all_boundaries()]

@@ -1,18 +1,20 @@
-"""A solution's habits: its heartbeats, its election timeouts, and the names in its messages.
+"""A solution's habits: its heartbeats, its election timeouts, the names in its messages, and the traits of its design.
 
 A hunt measures them in one scenario, the probe. Its pauses then scale with the solution's timers, and it holds messages
-by the solution's own names.
+by the solution's own names. It leaves out the steps and patterns that need a trait which the solution lacks.
 """
 
 from __future__ import annotations
 
 import itertools
+import math
 import statistics
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
+from labrun.labs.lab2.model.likely import snapshot_field
 from labrun.labs.lab2.model.message_fields import Recognised, Vocabulary, kind_of
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import journal as j
@@ -20,6 +22,12 @@ from labwatch import journal as j
 PROBE_SERVERS = 7  # each follower shows two election timeouts
 MIN_BEAT, MAX_BEAT = 0.02, 0.5  # s
 MIN_TIMEOUT, MAX_TIMEOUT = 0.2, 5.0  # s
+MAX_PIPELINE_BEATS = 2.5
+
+# The traits:
+PIPELINING = "pipelining"  # a leader's heartbeats go on while it waits for a reply
+OVERTAKING = "overtaking"  # a leader that gets no reply sends again before its follower's election timeout
+LONE_TERMS = "lone terms"  # the term of a server rises even if it hears no other server: it has no PreVote
 
 
 @dataclass(frozen=True)
@@ -31,6 +39,7 @@ class Habits:
     methods: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by kind of request: the solution's names
     recognised: Mapping[str, Recognised] = field(default_factory=dict)  # by method: what its names do not tell
     unchecked: Sequence[str] = ()  # the rules that did not apply to the probe, with the reasons
+    lacks: frozenset[str] = frozenset()  # traits
 
     @property
     def summary(self) -> str:
@@ -70,23 +79,59 @@ def probe_for(part: str, requests: Sequence[Step]) -> Scenario:
 def measure(events: Sequence[j.Event]) -> Habits:
     """Return the habits that the events of a probe show."""
     vocabulary = Vocabulary(recognise(events))
-    methods: dict[str, list[str]] = defaultdict(list)
-    for e in events:
-        if type(e) is j.Sent:
-            names, name = methods[vocabulary.method_of(e.request).likely_kind], e.method_name
-            if name not in names and name.isidentifier():
-                names.append(name)
-    habits = Habits(methods=dict(methods), recognised=vocabulary.recognised)
-    held = next((i for i, e in enumerate(events) if type(e) is j.Noted and e.text.startswith("hold ")), None)
-    if held is None:
+    habits = Habits(methods=_methods(events, vocabulary), recognised=vocabulary.recognised)
+    held = _first_note(events, "hold ")
+    if held == len(events):
         return habits
-    if gaps := _gaps_between_heartbeats(events[:held]):
+    before, unheard = events[:held], [e for e in events[held : _first_note(events, "lose ")] if type(e) is j.Sent]
+    if gaps := _gaps_between_heartbeats(before):
         habits = replace(habits, beat=_clamp(statistics.median(gaps), MIN_BEAT, MAX_BEAT))
-    if timeouts := _timeouts(events, held):
+    if timeouts := _timeouts(before, unheard):
         # The longest of n uniform values is expected one gap below the end of their range.
         longest = max(timeouts) + (max(timeouts) - min(timeouts)) / max(1, len(timeouts) - 1)
-        habits = replace(habits, timeout=_clamp(longest, MIN_TIMEOUT, MAX_TIMEOUT))
+        lacks = _lacking_traits(unheard, vocabulary, habits.beat, min(timeouts))
+        habits = replace(habits, timeout=_clamp(longest, MIN_TIMEOUT, MAX_TIMEOUT), lacks=frozenset(lacks))
     return habits
+
+
+def _first_note(events: Sequence[j.Event], beginning: str) -> int:
+    return next((i for i, e in enumerate(events) if type(e) is j.Noted and e.text.startswith(beginning)), len(events))
+
+
+def _methods(events: Sequence[j.Event], vocabulary: Vocabulary) -> dict[str, list[str]]:
+    """Return the solution's methods by kind. If AppendEntries brings the snapshots, they get conditions."""
+    methods: dict[str, list[str]] = defaultdict(list)
+    with_snapshot = None
+    for e in events:
+        if type(e) is j.Sent and e.method_name.isidentifier():
+            method = vocabulary.method_of(e.request)
+            if e.method_name not in methods[method.likely_kind]:
+                methods[method.likely_kind].append(e.method_name)
+            with_snapshot = with_snapshot or snapshot_field(method.args.read(e.request.args))
+    if with_snapshot and with_snapshot.isidentifier() and "install" not in methods:
+        methods["install"] = [f"{name} with {with_snapshot}" for name in methods["append"]]
+        methods["append"] = [f"{name} without {with_snapshot}" for name in methods["append"]]
+    return dict(methods)
+
+
+def _lacking_traits(unheard: Sequence[j.Sent], vocabulary: Vocabulary, beat: float, timeout: float) -> Iterator[str]:
+    """Judge by the requests that got no reply. `timeout` is the shortest election timeout."""
+    of_leader: dict[int, list[float]] = defaultdict(list)  # by receiver: the times
+    terms: dict[tuple[int, int], list[int]] = defaultdict(list)  # of the other requests, by sender and receiver
+    for e in unheard:
+        method = vocabulary.method_of(e.request)
+        if method.likely_kind in ("append", "install"):
+            of_leader[e.to].append(e.time)
+        elif term := method.args.read(e.request.args).term:
+            terms[e.server, e.to].append(term)
+    gap = min((times[1] - times[0] if times[1:] else math.inf for times in of_leader.values()), default=0)
+    if gap > min(timeout, MAX_PIPELINE_BEATS * beat):
+        yield PIPELINING
+    if gap > timeout:
+        yield OVERTAKING
+    repeated = [asked for asked in terms.values() if len(asked) > 1]
+    if repeated and all(len(set(asked)) == 1 for asked in repeated):
+        yield LONE_TERMS
 
 
 def _gaps_between_heartbeats(events: Sequence[j.Event]) -> list[float]:
@@ -99,15 +144,13 @@ def _gaps_between_heartbeats(events: Sequence[j.Event]) -> list[float]:
     return [gap for gap in gaps if gap > MIN_BEAT / 2]
 
 
-def _timeouts(events: Sequence[j.Event], held: int) -> list[float]:
-    """Return the seconds that followers waited before their requests. No message arrives after the event `held`."""
-    last = {e.server: e for e in events[:held] if type(e) is j.Began or type(e) is j.Sent}
+def _timeouts(before: Sequence[j.Event], unheard: Sequence[j.Sent]) -> list[float]:
+    """Return the seconds that followers waited before their requests. No message arrives after the events `before`."""
+    last = {e.server: e for e in before if type(e) is j.Began or type(e) is j.Sent}
     since = {server: e.time for server, e in last.items() if type(e) is j.Began}
     timeouts = []
-    for e in events[held:]:
-        if type(e) is j.Noted and e.text.startswith("lose "):
-            break
-        if type(e) is j.Sent and e.server in since:
+    for e in unheard:
+        if e.server in since:
             timeouts.append(e.time - since[e.server])
             since[e.server] = e.time
     return [seconds for seconds in timeouts if seconds > MIN_TIMEOUT / 2]  # not between the requests of one election

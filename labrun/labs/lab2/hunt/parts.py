@@ -14,7 +14,8 @@ from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
 
 
 def _patterns_of(part: str) -> list[Pattern]:
-    return [pattern for pattern, parts in PATTERNS if part in parts]
+    """Return a part's patterns. Those of earlier parts are late, because a mistake is most likely in the new code."""
+    return [pattern._replace(is_late=not parts.startswith(part)) for pattern, parts in PATTERNS if part in parts]
 
 
 _HARM_OF = {"older term": FORGOTTEN_VOTE}

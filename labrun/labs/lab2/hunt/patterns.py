@@ -12,14 +12,21 @@ from random import Random
 
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
+from labrun.labs.lab2.hunt.habits import LONE_TERMS, OVERTAKING
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
+    NO_ELECTION,
+    NO_ENTRIES,
     applied,
     beats,
+    catch_snapshot,
+    deliver_snapshot,
     elect,
+    fill,
     hold_only,
     lose_held,
     maybe,
+    needless_snapshot,
     replies,
     requests,
     stored,
@@ -27,6 +34,7 @@ from labrun.labs.lab2.hunt.phrases import (
     timeouts,
 )
 from labrun.labs.lab2.hunt.situations import Arrival, Situation
+from labrun.labs.lab2.rules.timers import MIN_TIMEOUTS
 
 SNAPSHOT = 11  # so many commands make the services take a snapshot
 FIRST_SNAPSHOT, SECOND_SNAPSHOT = 9, 19  # the last indices of their first two
@@ -36,7 +44,7 @@ IDLE = Step("wait", pause=4000, beats=10)  # long enough for the warning of a fo
 
 def late_votes(rng: Random) -> Iterator[Step]:
     """Votes arrive when their candidate is in a later term."""
-    yield from (replies(EVERY_ROLE, method="RequestVote"), Step("cut"), timed_out(FOLLOWER | OTHER), beats(0.2))
+    yield from (replies(EVERY_ROLE, method="RequestVote"), Step("cut"), timeouts(1.5))
     yield from (requests(EVERY_ROLE), timed_out(FOLLOWER | OTHER))
     yield Step("release", roles=rng.choice([FOLLOWER, OTHER]), beats=1)
 
@@ -76,9 +84,9 @@ def old_leader(rng: Random) -> Iterator[Step]:
     """The requests of a leader arrive after the next election, perhaps at servers that have restarted."""
     yield from maybe(rng, Step("cut", roles=FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
     yield requests(LEADER)
-    yield from maybe(rng, requests(EVERY_ROLE, OTHER, "RequestVote"), requests(OTHER))
-    yield Step("join_all")
-    yield from (Step("burst", commands=rng.randint(1, 3)), timed_out(OTHER), timeouts(0.6))
+    other_is_alone = maybe(rng, requests(EVERY_ROLE, OTHER, "RequestVote"), requests(OTHER))
+    yield from (*other_is_alone, Step("join_all"), Step("burst", commands=rng.randint(1, 3)))
+    yield from (timed_out(OTHER), timeouts(0.6)) if other_is_alone else (NEW_LEADER,)
     yield Step("burst", commands=rng.choice([0, 1, SNAPSHOT]), beats=rng.choice([1, 5]))
     yield Step("stop_holding", beats=rng.choice([0, 4]))
     yield from maybe(rng, Step("bounce", roles=rng.choice([FOLLOWER, OTHER, EVERY_ROLE])))
@@ -99,35 +107,31 @@ def next_leader(rng: Random) -> Iterator[Step]:
 
 def outdated_leader(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the requests of a leader, whose followers do not know these terms."""
-    yield from _outdated_requests(rng, commands=0)
+    yield from _outdated_requests(rng)
 
 
 def outdated_snapshots(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the snapshots of a leader, whose followers do not know these terms."""
-    yield from _outdated_requests(rng, commands=SNAPSHOT)
+    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
+    yield from _outdated_requests(rng)
 
 
-def _outdated_requests(rng: Random, commands: int) -> Iterator[Step]:
-    yield from _run_ahead(commands)
+def _outdated_requests(rng: Random) -> Iterator[Step]:
+    """The follower holds elections alone. Then it hears the leader again, but its own requests stay held."""
+    yield from (NO_ELECTION, requests(EVERY_ROLE, FOLLOWER), *[timed_out(FOLLOWER)] * (MIN_TIMEOUTS + 2))
+    yield from (*hold_only(NO_ELECTION), Step("lose", roles=FOLLOWER))
     if rng.random() < 0.85:
         yield replies(FOLLOWER)
-    yield from (SILENCE, Step("look"))
+    yield from (Step("release", roles=LEADER), SILENCE, Step("look"))
 
 
 def outdated_candidates(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the requests of candidates that hear nothing."""
-    yield from _run_ahead(commands=0)
+    yield from (requests(FOLLOWER), requests(EVERY_ROLE, FOLLOWER), timeouts(8))  # it must stay ahead until the end
+    yield from (*hold_only(requests(FOLLOWER)), Step("lose"))
     yield from (replies(FOLLOWER), requests(LEADER), requests(EVERY_ROLE, all_but(FOLLOWER)))
     yield Step("bounce", roles=LEADER, timeouts=1.1)
     yield from (Step("lose"), SILENCE)  # the follower's last Calls end when the candidates have begun
-
-
-def _run_ahead(commands: int) -> Iterator[Step]:
-    """A follower holds many elections alone. Afterwards, its requests are still held."""
-    yield from (requests(FOLLOWER), requests(EVERY_ROLE, FOLLOWER))
-    yield Step("burst", commands=commands, timeouts=8)
-    yield from hold_only(requests(FOLLOWER))
-    yield Step("lose")
 
 
 def server_far_behind(rng: Random) -> Iterator[Step]:
@@ -168,17 +172,15 @@ def lagging_follower(rng: Random) -> Iterator[Step]:
 
 def two_snapshots(rng: Random) -> Iterator[Step]:
     """Two snapshots and the entries before them reach a follower in any order."""
-    yield from (requests(FOLLOWER), requests(LEADER, FOLLOWER))
-    for _ in range(2):
-        yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), beats(1.1))
-    yield from maybe(rng, Step("slow", roles=FOLLOWER))
+    for index in (FIRST_SNAPSHOT, SECOND_SNAPSHOT):
+        yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(index))
+    yield from (NO_ENTRIES, *maybe(rng, Step("slow", roles=FOLLOWER)))
     yield Step("release", roles=LEADER, beats=1.25)
 
 
 def older_snapshot(rng: Random) -> Iterator[Step]:
     """A follower that has a snapshot gets an older one, and restarts."""
-    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
-    yield from hold_only(requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2))
+    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
     yield from maybe(rng, Step("stop_holding"), applied(FOLLOWER))  # then it makes the second snapshot itself
     yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), Step("stop_holding"), applied(FOLLOWER))
     yield from (requests(LEADER, FOLLOWER), Step("release", roles=LEADER, beats=1), Step("look"))
@@ -187,20 +189,19 @@ def older_snapshot(rng: Random) -> Iterator[Step]:
 
 def late_acknowledgement(rng: Random) -> Iterator[Step]:
     """A follower gets a snapshot that covers only some of the entries which it has acknowledged."""
-    yield replies(EVERY_ROLE, LEADER)
-    yield from (Step("burst", commands=rng.randint(SNAPSHOT, 15)), stored(EVERY_ROLE))
-    yield requests(LEADER, FOLLOWER, "AppendEntries")
-    yield from (Step("release", roles=OTHER), Step("await_snapshot", roles=FOLLOWER, pause=10))
+    end = rng.randint(SNAPSHOT, 15)
+    yield from needless_snapshot(FIRST_SNAPSHOT, end, end)
+    yield from maybe(rng, Step("release", roles=FOLLOWER, pause=10))  # or the leader goes on at the snapshot's index
+    yield from (*lose_held(), beats(1.25))
 
 
 def late_entries(rng: Random) -> Iterator[Step]:
     """A follower catches up, and then gets an old snapshot, and later entries with an old LeaderCommit."""
-    yield replies(EVERY_ROLE, LEADER)
-    yield from (Step("burst", commands=SNAPSHOT), stored(EVERY_ROLE), requests(LEADER))
-    yield Step("burst", commands=rng.randint(1, 3), beats=1.1)
-    yield Step("release", roles=OTHER, beats=1.1)  # the leader commits only the first burst
-    yield from hold_only(requests(LEADER, OTHER), replies(FOLLOWER, method="AppendEntries"), beats(1.1))
-    yield Step("release", roles=LEADER, beats=1.25)
+    end = SNAPSHOT + rng.randint(1, 3)
+    yield from (requests(LEADER, FOLLOWER), replies(OTHER), fill(SNAPSHOT), stored(OTHER))
+    yield from (Step("cut", roles=OTHER), fill(end), Step("await_sent", roles=FOLLOWER, at=end))
+    yield from (Step("release", roles=OTHER), *catch_snapshot(FIRST_SNAPSHOT))  # only the first burst is committed
+    yield from (Step("stop_holding"), applied(FOLLOWER, FIRST_SNAPSHOT), Step("release", roles=LEADER, beats=1.25))
 
 
 def only_a_snapshot(rng: Random) -> Iterator[Step]:
@@ -230,9 +231,8 @@ def busy_service(rng: Random) -> Iterator[Step]:
         Step("burst", commands=rng.choice([FIRST_SNAPSHOT, SNAPSHOT, 17])),
         applied(FOLLOWER, rng.randint(1, 3)),
     )
-    yield requests(LEADER, FOLLOWER, "AppendEntries")
-    yield Step("burst", commands=SNAPSHOT)
-    yield from (Step("await_snapshot", roles=FOLLOWER), *maybe(rng, Step("stop_holding")))
+    yield from (NO_ENTRIES, Step("burst", commands=SNAPSHOT), *deliver_snapshot(SECOND_SNAPSHOT))
+    yield from maybe(rng, Step("stop_holding"))
     yield Step("await_applied", roles=FOLLOWER, at=SECOND_SNAPSHOT, pause=100)
     yield from (Step("look"), Step("bounce", roles=FOLLOWER))
 
@@ -360,7 +360,7 @@ _OVERTAKEN = _arrival(_OF_LEADER, overtaken=True)
 FORGOTTEN_VOTE = Pattern(forgotten_vote, (3,), _arrival("vote", 1, after_restart=True))
 OLD_LEADER = Pattern(old_leader, (3, 3, 5), _arrival(_OF_LEADER, 1))
 NEXT_LEADER = Pattern(next_leader, (3,), _arrival(_OF_LEADER, 1, at_leader=True))
-LAGGING_FOLLOWER = Pattern(lagging_follower, (3,), _OVERTAKEN)
+LAGGING_FOLLOWER = Pattern(lagging_follower, (3,), _OVERTAKEN, needs=OVERTAKING)
 TWO_SNAPSHOTS = Pattern(two_snapshots, (3,), _arrival("install"))
 CONFLICTING_LOG = Pattern(conflicting_log, (3,), _CONFLICT)
 MINORITY = Pattern(minority, (4, 5, 5))
@@ -373,18 +373,18 @@ PATTERNS = (
     (Pattern(silent_winner, (3,)), "2A 2B 2C 2D"),
     (OLD_LEADER, "2A 2B 2C 2D"),
     (NEXT_LEADER, "2A 2B 2C 2D"),
-    (Pattern(outdated_leader, (3,), _arrival(_OF_LEADER, 2)), "2A 2B 2C 2D"),
-    (Pattern(outdated_snapshots, (3,), _arrival("install", 2)), "2D"),
-    (Pattern(outdated_candidates, (5,), _arrival("vote", 2)), "2A 2C"),
+    (Pattern(outdated_leader, (3,), _arrival(_OF_LEADER, 2), needs=LONE_TERMS), "2A 2B 2C 2D"),
+    (Pattern(outdated_snapshots, (3,), _arrival("install", 2), needs=LONE_TERMS), "2D"),
+    (Pattern(outdated_candidates, (5,), _arrival("vote", 2), needs=LONE_TERMS), "2A 2C"),
     (Pattern(server_far_behind, (3,), _arrival("vote", is_reply=True, has_newer_term=True)), "2C 2D"),
     (Pattern(idle_leader, (3, 5)), "2B 2C 2D"),
     (LAGGING_FOLLOWER, "2B 2C 2D"),
     (LAGGING_FOLLOWER, "2D"),
-    (Pattern(older_snapshot, (3,), _arrival("install", is_applied=True)), "2D"),
+    (Pattern(older_snapshot, (3,), _arrival("install", is_applied=True), needs=OVERTAKING), "2D"),
     (TWO_SNAPSHOTS, "2D"),
     (Pattern(busy_service, (3,)), "2D"),
     (Pattern(late_acknowledgement, (3,)), "2D"),
-    (Pattern(late_entries, (3,), _arrival("install", overtaken=True)), "2D"),
+    (Pattern(late_entries, (3,), _arrival("install", overtaken=True), needs=OVERTAKING), "2D"),
     (Pattern(only_a_snapshot, (3,)), "2D"),
     (Pattern(refused_snapshot, (3,), _arrival("install", 1, is_reply=True, at_leader=True)), "2D"),
     (Pattern(snapshot_over_conflict, (3,), _arrival("install", conflicts=True)), "2D"),

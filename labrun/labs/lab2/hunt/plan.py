@@ -43,6 +43,7 @@ CRASHES = ("crash", "restart", "bounce")
 
 _NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
 _NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
+_NEEDS |= {"await_sent": "slow"}
 """The kinds of steps that only patterns have. A part has each of them if it has the other kind."""
 
 

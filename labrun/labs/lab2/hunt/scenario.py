@@ -4,7 +4,8 @@
 unchanged. A step that is impossible at its time, such as a restart without a crashed server, has no lines.
 
 A step whose kind begins with `await_` sleeps until the cluster is in a state (waits.py), or until a limit
-that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly.
+that scales with the solution's timers. Its line is a loop of short sleeps, which repeats the run exactly. A leader that
+makes one Call at a time would never send what such a step waits for, so the step loses the messages that hold it up.
 """
 
 from __future__ import annotations
@@ -17,9 +18,10 @@ from types import CodeType
 from typing import NamedTuple
 
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
-from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.habits import OVERTAKING, Habits
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.hunt.waits import WAITS
+from labrun.labs.lab2.model.likely import snapshot_index
 from labrun.watchers.rule_check import RuleCheck
 from raft.config import Config
 
@@ -79,6 +81,7 @@ class ScenarioRun:
         self._cast = list(range(scenario.servers))  # by role: the server
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
         self._has_slow_services = False
+        self._ended_calls: set[int] = set()  # the numbers of the leader's Calls whose messages a wait has lost
 
     def run(self, make_config: Callable[..., Config]) -> None:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
@@ -94,7 +97,7 @@ class ScenarioRun:
     def _all_lines(self) -> Iterator[str | _Poll]:
         yield from self._first_lines()
         for step in self.scenario.steps:
-            if self._time_left > 0:
+            if self._time_left > 0 and step.needs not in self._habits.lacks:
                 yield from self._lines_of(step)
         yield from self._repair()
         yield from self._last_check()
@@ -123,15 +126,34 @@ class ScenarioRun:
             self.step_lines += not isinstance(line, _Poll) or line.number == 1
             yield line
 
-    def _await(self, step: Step) -> Iterator[_Poll]:
+    def _await(self, step: Step) -> Iterator[str | _Poll]:
         servers = [i for i in self._servers(step.roles or EVERY_ROLE) if i in self._live - self._disconnected]
         state = WAITS[step.kind](step, self._view, servers)
-        for number in range(1, min(self._habits.pause_of(state.limit), self._time_left) // POLL + 1):
+        may_be_blocked = state.needs_the_leader and OVERTAKING in self._habits.lacks
+        number = 0
+        for _ in range(min(self._habits.pause_of(state.limit), self._time_left) // POLL):
             if state.is_reached():
                 return
+            if may_be_blocked and number and self._has_held:  # after a sleep, each open Call is held or unreachable
+                for loss in self._losses_for_the_leader():
+                    self.timed_steps.append(loss)
+                    yield from self.lose(loss)
+                    number = 0
+            number += 1
             self._count_time(POLL)
             yield _Poll(number, state.text)
         self.has_missed_a_state |= not state.is_reached()
+
+    def _losses_for_the_leader(self) -> list[Step]:
+        """Return steps that lose the requests and replies for which the leader waits, once for each Call."""
+        losses = []
+        for number, call in self._view.known.open_calls.items():
+            if call.leader and call.sent.server == self._view.leader and number not in self._ended_calls:
+                self._ended_calls.add(number)
+                role = self._cast.index(call.sent.to if call.ended else call.sent.server)
+                method = "InstallSnapshot" if snapshot_index(call) else "AppendEntries"
+                losses.append(Step("lose", roles=1 << role, method=method))
+        return list(dict.fromkeys(losses))
 
     def _pause(self, step: Step) -> Iterator[str]:
         if (pause := min(self._habits.pause_of(step), self._time_left)) > 0:
@@ -251,18 +273,23 @@ class ScenarioRun:
             yield "cfg.delays.stop_holding()"
 
     def release(self, step: Step) -> Iterator[str]:
-        """Let the held messages arrive: those from the step's roles, or all."""
-        if self._has_held:
-            self._has_held = self._is_holding or bool(step.roles)
-            for i in self._servers(step.roles) if step.roles else self._cast:
-                self._held_services.pop(i, None)
-            yield f"cfg.delays.release({self._servers(step.roles) if step.roles else ''})"
+        """Let the held messages arrive: those from the step's roles and of its method, or all."""
+        yield from self._end_holds("release", step)
 
     def lose(self, step: Step) -> Iterator[str]:
-        if self._has_held:
-            self._has_held = self._is_holding
-            self._held_services.clear()
-            yield "cfg.delays.lose()"
+        yield from self._end_holds("lose", step)
+
+    def _end_holds(self, how: str, step: Step) -> Iterator[str]:
+        if not self._has_held:
+            return
+        self._has_held = self._is_holding or bool(step.roles)
+        senders = self._servers(step.roles or EVERY_ROLE)
+        if step.method:
+            yield from (f'cfg.delays.{how}({senders}, "{name}")' for name in self._habits.names_of(step.method))
+        else:
+            for i in senders:
+                self._held_services.pop(i, None)
+            yield f"cfg.delays.{how}({senders if step.roles else ''})"
 
     def slow(self, step: Step) -> Iterator[str]:
         self._has_slow_services = True

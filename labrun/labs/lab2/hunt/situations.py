@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.model.likely import LikelyCluster, agreed_length, last_index
+from labrun.labs.lab2.model.likely import LikelyCluster, agreed_length, last_index, snapshot_index
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
 from raft._harness.delays import MAX_SERVICE_HOLD
@@ -91,7 +91,7 @@ class Situations:
         sender, last = self.view.sender_logs[e.call], last_index(call)
         agreed = agreed_length(server.log, sender.log)
         arrival = Arrival(
-            call.method.likely_kind,
+            _kind_of(call),
             False,
             self._age(call, e.server),
             server.leads,
@@ -114,7 +114,7 @@ class Situations:
             yield Boundary("nextIndex", agreed + 1 - sender.snapshot, conflicts, sender.is_installed)
         if server.snapshot and call.args.prevlogindex is not None:
             yield Boundary("PrevLogIndex", call.args.prevlogindex - server.snapshot, conflicts)
-        if index := call.args.lastincludedindex:
+        if index := snapshot_index(call):
             is_held = self.held_services.get(e.server) == server.applied
             is_busy = is_held and e.time < server.applied_at + MAX_SERVICE_HOLD
             yield Boundary("log end", len(server.log) - index, conflicts)
@@ -125,9 +125,12 @@ class Situations:
     def _see_reply(self, call: RaftCall, e: j.Delivered) -> None:
         server = self.view.servers[e.server]
         is_newer = (call.reply.term or 0) > server.term
-        self.seen[
-            Arrival(call.method.likely_kind, True, self._age(call, e.server), server.leads, has_newer_term=is_newer)
-        ] = None
+        arrival = Arrival(_kind_of(call), True, self._age(call, e.server), server.leads, has_newer_term=is_newer)
+        self.seen[arrival] = None
 
     def _age(self, call: RaftCall, server: int) -> int:
         return max(-2, min(2, self.view.servers[server].term - call.term))
+
+
+def _kind_of(call: RaftCall) -> str:
+    return "install" if snapshot_index(call) else call.method.likely_kind

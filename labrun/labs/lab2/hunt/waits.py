@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import named_servers
 from labrun.hunt.steps import WAIT, Step
-from labrun.labs.lab2.model.likely import LikelyCluster, LikelyServer, Log
+from labrun.labs.lab2.model.likely import LikelyCluster, LikelyServer, Log, snapshot_index
 
 ELECTION_LIMIT = Step("wait", timeouts=6)
 TIMEOUT_LIMIT = Step("wait", timeouts=2)
@@ -19,6 +19,11 @@ class State(NamedTuple):
     text: str  # completes "wait until ..."
     is_reached: Callable[[], bool]
     limit: Step  # its pause is the longest wait
+
+    @property
+    def needs_the_leader(self) -> bool:
+        """Whether only the leader's Calls can bring the state about."""
+        return self.limit in (REPLICATION_LIMIT, REPLICATION_GUESS)
 
 
 def await_leader(step: Step, view: LikelyCluster, servers: list[int]) -> State:
@@ -51,6 +56,20 @@ def await_snapshot(step: Step, view: LikelyCluster, servers: list[int]) -> State
     return State(f"a snapshot reaches {named_servers(servers)}", is_reached, _limit_for_messages(view))
 
 
+def await_sent(step: Step, view: LikelyCluster, servers: list[int]) -> State:
+    """The step's index is on its way to the servers: in a snapshot if the step's method says so, or else in entries."""
+    in_snapshot = step.method == "InstallSnapshot"
+
+    def is_sent_to(i: int) -> bool:
+        calls = [call for call in view.known.open_calls.values() if call.sent.to == i and not call.began]
+        if in_snapshot:
+            return max([view.servers[i].offered, *(snapshot_index(call) or 0 for call in calls)]) >= step.at
+        return any((call.args.last or 0) >= step.at for call in calls)
+
+    text = f"{'a snapshot with entry' if in_snapshot else 'entry'} {step.at} is sent to {named_servers(servers)}"
+    return State(text, lambda: all(map(is_sent_to, servers)), _limit_for_messages(view))
+
+
 def await_applied(step: Step, view: LikelyCluster, servers: list[int]) -> State:
     """The services of the servers have received the step's index, or else the leader's last one."""
     index = step.at or len(_leaders_log(view))
@@ -60,7 +79,7 @@ def await_applied(step: Step, view: LikelyCluster, servers: list[int]) -> State:
 
 WAITS = {
     wait.__name__: wait
-    for wait in (await_leader, await_election, await_timeout, await_entry, await_snapshot, await_applied)
+    for wait in (await_leader, await_election, await_timeout, await_entry, await_snapshot, await_sent, await_applied)
 }
 """By kind of step."""
 

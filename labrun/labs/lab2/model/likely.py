@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
-from labrun.labs.lab2.model.message_fields import Vocabulary
+from labrun.labs.lab2.model.message_fields import Message, Vocabulary
 from labwatch import journal as j
 from labwatch.trial_model import handlers_of
 
@@ -106,7 +106,7 @@ class LikelyCluster:
             server = self.servers[e.server]
             if _shows_term(call):
                 _adopt(server, call.term)
-            server.offered = max(server.offered, call.args.lastincludedindex or 0)
+            server.offered = max(server.offered, snapshot_index(call) or 0)
 
     def _see_ended(self, e: j.Ended) -> None:
         call = self.known.see_ended(e)
@@ -151,6 +151,18 @@ class LikelyCluster:
 def last_index(call: RaftCall) -> int | None:
     """Return the last index that a request brings, or None for a request without entries or a snapshot."""
     return call.args.last if call.method.likely_kind == "append" else call.args.lastincludedindex
+
+
+def snapshot_index(call: RaftCall) -> int | None:
+    """Return the last index of the snapshot that a request brings, or None. AppendEntries may bring one, too."""
+    return call.args.prevlogindex if snapshot_field(call.args) else call.args.lastincludedindex
+
+
+def snapshot_field(args: Message) -> str | None:
+    """Return the field in which AppendEntries brings a snapshot: a field with bytes that the paper does not have."""
+    if not (args.says_more and args.prevlogindex and args.last and args.sent):
+        return None
+    return next((name for name, value in args.sent.items() if type(value) is bytes and value), None)
 
 
 def _shows_term(call: RaftCall) -> bool:
