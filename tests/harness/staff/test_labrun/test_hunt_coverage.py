@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
@@ -18,27 +19,39 @@ from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
 from labrun.labs.lab2.hunt.boundaries import pattern_for
+from labrun.labs.lab2.hunt.habits import LONE_TERMS, OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.phrases import requests, stored
 from labrun.labs.lab2.hunt.situations import Boundary
 from staff.support.paths import SOLUTIONS
+from staff.tools.mutation import reach
+from staff.tools.mutation.variations import VARIATIONS
 from support.fork_server import run_module
 from support.solutions import solutions
 
 SLOW_ELECTIONS = {"ELECTION_TIMEOUT = (0.4, 0.8)": "ELECTION_TIMEOUT = (1.0, 2.0)"}
 FAST_HEARTBEATS = {"HEARTBEAT = 0.12": "HEARTBEAT = 0.05"}
 OTHER_NAMES = {"RequestVote": "Elect", "AppendEntries": "Push", "InstallSnapshot": "Transfer"}
+NEVER_GIVES_UP = {"MAX_WAIT = 0.3": "MAX_WAIT = 100"}  # in the variation one-call
 BEGINNING = (Step("await_leader"), Step("cast"))
 
 
-def changed(folder: Path, changes: dict[str, str], part: str = "2D") -> Target:
-    """Return the reference Raft with some replacements in its source."""
-    source = (REPOSITORY / "raft/raft.py").read_text()
+def changed(folder: Path, changes: dict[str, str], part: str = "2D", *, source: str = "") -> Target:
+    """Return the reference Raft, or another source, with some replacements."""
+    source = source or (REPOSITORY / "raft/raft.py").read_text()
     for old, new in changes.items():
         assert old in source
         source = source.replace(old, new)
     (folder / "changed.py").write_text(source)
     return Target(solutions(folder / "changed.py"), part)
+
+
+def redesigned(folder: Path, design: str, changes: dict[str, str] | None = None) -> Target:
+    """Return a sample Raft, or the reference Raft in a variation and with some replacements in its source."""
+    if design not in VARIATIONS:
+        return Target(solutions(SOLUTIONS / f"{design}.py"), "2D")
+    source = VARIATIONS[design].apply({Path(): (REPOSITORY / "raft/raft.py").read_text()})[Path()]
+    return changed(folder, changes or {}, source=source)
 
 
 def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
@@ -117,6 +130,14 @@ def test_pattern_that_misses_its_situation_is_repeated_at_once() -> None:
     assert rounds.tries == {"1": Tries(1, is_reached=True), "2": Tries(FIRST_TRIES, is_reached=False)}
 
 
+def test_first_round_begins_with_the_patterns_that_are_new_in_its_part() -> None:
+    patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), is_late=ms >= 5) for ms in range(10)]
+    rounds = Rounds(Random(1), PLANS["2A"], patterns, plain_rounds=1)
+    assert {rounds.draw().steps[-1].pause for _ in range(5)} == set(range(5))
+    is_late = {pattern.steps.__name__: pattern.is_late for pattern in PLANS["2D"].patterns}
+    assert (is_late["late_votes"], is_late["older_snapshot"]) == (True, False)
+
+
 def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     """This Raft ignores Snapshot, which only the lab's tests notice."""
     lab.variant("    def Snapshot(self, index, snapshot):\n        pass\n")
@@ -129,6 +150,58 @@ def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
             r".* 1 passed",
         ]
     )
+
+
+# --- other designs ---
+
+
+@pytest.mark.parametrize(
+    ("design", "changes", "lacks"),
+    [
+        ("batches", {}, set()),
+        ("one-call", {}, {PIPELINING}),
+        ("one-call", NEVER_GIVES_UP, {PIPELINING, OVERTAKING}),
+        ("right/prevote_by_method", {}, {LONE_TERMS}),
+    ],
+)
+def test_probe_shows_the_traits(tmp_path: Path, design: str, changes: dict[str, str], lacks: set[str]) -> None:
+    assert redesigned(tmp_path, design, changes).habits.lacks == lacks
+
+
+def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
+    raft = SOLUTIONS / "right/prevote_by_flag.py"
+    done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
+    pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
+        [r"  reached \d of 5 situations", r"  this design rules out 2 other situations"]
+    )
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("design", "changes"),
+    [("snapshot-after-refusal", {}), ("one-call", NEVER_GIVES_UP), ("styles/events", {}), ("styles/pool", {})],
+)
+def test_snapshots_reach_a_follower_in_any_design(tmp_path: Path, design: str, changes: dict[str, str]) -> None:
+    situations = re.compile(r"^a snapshot (reaches|arrives)|gets (a|an old|the) snapshot")
+    result = reach.measure(redesigned(tmp_path, design, changes), situations, tries=12, seed=1)
+    assert (result.missed, result.alarms) == ([], [])
+    assert len(result.reached) >= 18
+
+
+def test_mistake_shows_if_the_leader_sends_snapshots_only_after_a_refusal(tmp_path: Path) -> None:
+    keeps_old_term = "self.discardUpTo(index, self.log[0].Term if self.log[1:] else term)"
+    target = redesigned(tmp_path, "snapshot-after-refusal", {"self.discardUpTo(index, term)": keeps_old_term})
+    assert any(outcome.kind for outcome in runs_of(target, pattern_for(Boundary("log end", 0)), 10))
+
+
+def test_losses_that_a_wait_has_needed_are_kept_when_pauses_replace_it(tmp_path: Path) -> None:
+    target = redesigned(tmp_path, "one-call", NEVER_GIVES_UP)
+    steps = (*BEGINNING, requests(LEADER, FOLLOWER), Step("burst", pause=10), Step("stop_holding"), stored(FOLLOWER))
+    waited = execute(target, Scenario("2D", 3, steps), 1)
+    paused = execute(target, Scenario("2D", 3, waited.timed_steps), 1)
+    assert not waited.has_missed_a_state
+    (loss,) = (line for line in waited.lines if "lose" in line)
+    assert loss in paused.lines
 
 
 # --- mistakes at the boundaries of snapshots ---

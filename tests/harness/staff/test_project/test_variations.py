@@ -1,4 +1,4 @@
-"""Tests of the mutation tool's variations, which give a Raft other names or times, and of the commands that use them."""
+"""Tests of the mutation tool's variations, which give a Raft other names, times or designs, and of their commands."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def test_other_names_give_the_same_run() -> None:
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("variation", VARIATIONS)
+@pytest.mark.parametrize("variation", ["names", "slow-elections", "fast-heartbeats"])
 @pytest.mark.parametrize("style", ["conditions", "pool", "without_kill"])
 def test_rafts_in_other_styles_can_be_varied(style: str, variation: str) -> None:
     check_variation(varied(SOLUTIONS / f"styles/{style}.py", variation))
@@ -135,6 +135,19 @@ def test_tool_says_why_it_cannot_vary_a_raft(tmp_path: Path, variation: str, old
     (tmp_path / "my.py").write_text(REFERENCE.read_text().replace(old, new))
     with pytest.raises(CannotVary, match=reason):
         check_variation(varied(tmp_path / "my.py", variation))
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("variation", ["one-call", "snapshot-after-refusal", "batches"])
+def test_raft_in_another_design_keeps_its_times_and_passes(variation: str) -> None:
+    subject = varied(SOLUTIONS / "styles/without_kill.py", variation)
+    check_variation(subject)
+    assert steps.measure_baselines(subject, ["TestSnapshotInstall2D"], seed=1)
+
+
+def test_batches_leave_only_the_sending_out_of_start() -> None:
+    start = "def Start(self, command):\n    with self.mu:\n        self.log.append(command)\n        {}"
+    assert vary("batches", start.format("for peer in self.peers: self.sendTo(peer)")) == start.format("pass")
 
 
 def test_raft_that_imports_the_reference_is_not_varied_in_part() -> None:
@@ -214,6 +227,12 @@ def test_command_writes_a_varied_raft_with_a_change(tmp_path: Path) -> None:
 def test_command_hunts_in_correct_rafts(tmp_path: Path) -> None:
     status, output = run_tool(".false_alarms", "--only=names|joins", "--hunt=4x", "--results", tmp_path)
     assert (status, output.splitlines()[-1]) == (0, "2 of 2 Rafts passed without a warning"), output
+
+
+@pytest.mark.release
+def test_command_measures_the_reached_situations() -> None:
+    status, output = run_tool(".reach", "--only=by_flag", "--situations=many terms|hear nothing from", "--tries=10")
+    assert (status, output.splitlines()[-1].split(" | ")[1:4]) == (0, ["1 of 1", "100 %", "2"]), output
 
 
 def test_false_alarm_is_stored_and_shown_with_its_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,10 +8,11 @@
     results          the results on disk
     report           the table, and the changes that pass
     explanations     where the likely causes point
-    variations       other names (renaming) or other times (retiming) for a Raft, with the same logic
+    variations       other names (renaming), times (retiming) or designs (redesigning) for a Raft
     variation_check  whether a variation has its effect on a Raft
     varied_sample    a command: the share of a fixed sample of changes that is caught under each variation
     false_alarms     a command: hunts in all correct Rafts
+    reach            a command: the share of situations that hunts reach in each correct Raft
     arguments        types of the commands' arguments
 
 `python -m tests.harness.staff.tools.mutation --help` shows the usage.

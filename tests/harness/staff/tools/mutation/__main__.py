@@ -42,7 +42,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     solution.add_argument("--raft", default=str(SHIPPED), help="the Raft to change (default: the reference Raft)")
     solution.add_argument("--service", help="the key/value service to change")
     add = parser.add_argument
-    add("--vary", choices=VARIATIONS, help="also give the Raft other names or times, without changing its logic")
+    add("--vary", choices=VARIATIONS, help="also give the Raft other names, other times or another design")
     add("--sample", type=int, metavar="N", help="only N changes, always the same ones")
     add("--only", type=regex, default="", metavar="REGEX", help="only the changes with such a name")
     add("--tests", type=regex, default="", metavar="REGEX", help="only the lab tests with such a name")

@@ -1,4 +1,4 @@
-"""The variations of a Raft: each changes its names or one of its times, and keeps its logic."""
+"""The variations of a Raft: each changes its names, one of its times or when it sends, and keeps it correct."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from .redesigning import call_one_at_a_time, send_in_batches, send_snapshots_after_refusals
 from .renaming import rename
 from .retiming import ELECTION_TIMEOUT, HEARTBEAT, slow_down_elections, speed_up_heartbeats
 
@@ -46,5 +47,12 @@ VARIATIONS = {
             heartbeat=HEARTBEAT,
             true_hints=("many heartbeats: ",),
         ),
+        Variation("one-call", call_one_at_a_time, "function Make that names its parameter for the peers"),
+        Variation(
+            "snapshot-after-refusal",
+            send_snapshots_after_refusals,
+            "function Make and classes AppendEntriesArgs, AppendEntriesReply and InstallSnapshotArgs",
+        ),
+        Variation("batches", send_in_batches, "method Start that sends, or that wakes a thread"),
     )
 }
