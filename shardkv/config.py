@@ -30,6 +30,7 @@ from kvraft._harness.history import describe
 from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
 from labrpc.harness.trial import Figures
+from raft._harness.delays import Delays
 from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
@@ -76,6 +77,7 @@ class Config(ClerkConfig):
         super().__init__(trial, CONTROLLER_SERVERS)
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
+        self.delays = Delays(self.net, self._routes, self._note)
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
             self.controller = self.add_controller("the controller")
@@ -90,6 +92,10 @@ class Config(ClerkConfig):
 
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        self.delays.close()
 
     # --- servers ---
 

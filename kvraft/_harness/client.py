@@ -80,6 +80,7 @@ class ClerkEnd(labrpc.ClientEnd):
         self.client: Client | None = None  # whose Calls are recorded. None while MakeClerk runs
         self._rng = random.Random(cfg.rng.getrandbits(62))
         cfg.net.Connect(endname, server)
+        cfg._routes[endname] = clerk.number, server
         cfg.net.Enable(endname, True)
         cfg._observer.made_end(endname, clerk.number, clerk.incarnation, server)
 

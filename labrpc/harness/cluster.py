@@ -13,7 +13,7 @@ import random
 import string
 import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass
 
 import labrpc
@@ -33,6 +33,9 @@ KILL_PATIENCE = 10.0  # s after which a Kill that has not returned fails the tes
 LEAK_PATIENCE = 1.0  # s without the end of any thread, after which the remaining threads count as leaks
 LEAK_LIMIT = 5.0  # s after which they count as leaks in any case: a server that ignores Kill may start new threads
 
+Routes = dict[Hashable, tuple[int, int]]
+"""By the name of an end: the numbers in the trial of its owner, and of the server to which it leads."""
+
 
 class Cluster(Supervisor):
     """The base of Config with the parts that do not belong to one group."""
@@ -41,7 +44,8 @@ class Cluster(Supervisor):
         super().__init__(trial)
         self.rng = random.Random(f"{trial.seed}:config")
         self.net = trial.network(random.Random(f"{trial.seed}:network"))
-        self._links = Links(self.net, self._observer)
+        self._routes: Routes = {}
+        self._links = Links(self.net, self._observer, self._routes)
         self._numbers_of_groups: list[range] = []
         self._client_numbers = itertools.count(-1, -1)
         self._client_crashers: list[Crasher] = []
@@ -148,8 +152,9 @@ class Links:
     An end works while both sides are connected, its sender has not crashed, and the test has not forbidden it.
     """
 
-    def __init__(self, net: labrpc.Network, observer: Observer) -> None:
+    def __init__(self, net: labrpc.Network, observer: Observer, routes: Routes) -> None:
         self._net = net
+        self._routes = routes
         self._observer = observer
         self._links: list[_Link] = []
         self._connected: set[int] = set()
@@ -158,6 +163,7 @@ class Links:
         """Return a new end, of which the observer has learned."""
         end = self._net.MakeEnd(endname)
         self._net.Connect(endname, receiver)
+        self._routes[endname] = sender.number, receiver
         self._observer.made_end(endname, sender.number, sender.incarnation, receiver)
         self._links.append(link := _Link(endname, sender, receiver))
         self._update(link)

@@ -95,11 +95,14 @@ class Group:
         """Make a new instance of server i, with new ends and a copy of its saved state."""
         cluster, number = self._cluster, self.numbers[i]
         # With new names, an old instance of server i can never send again: only the new ends are enabled from now on.
+        for endname in self._endnames[i]:
+            del cluster._routes[endname]
         self._endnames[i] = [cluster.randstring(20) for _ in range(self.n)]
         ends = []
         for receiver, endname in zip(self.numbers, self._endnames[i], strict=True):
             ends.append(cluster.net.MakeEnd(endname))
             cluster.net.Connect(endname, receiver)
+            cluster._routes[endname] = number, receiver
 
         self._incarnations[i] += 1
         instance = Instance(number, self._incarnations[i])

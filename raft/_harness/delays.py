@@ -9,6 +9,8 @@
 
 A method may have a condition on a field of its request: "AppendEntries with Snapshot", "AppendEntries without Entries".
 
+Senders and receivers are numbers in the trial, so they may be clients, or servers of different groups.
+
 The lab's network delays a request by at most 26 ms, but Raft must tolerate any delay (section 2 of the paper). A held
 request arrives even if its sender has crashed, or if its receiver has been restarted. A message that is not released
 within 7 s is lost, so a Call takes no longer than one to a disconnected server.
@@ -18,14 +20,16 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Collection, Hashable, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
 import labgob
 import labrpc
+from labrpc.harness.cluster import Routes
 
 __tracebackhide__ = True
 
+POLL = 0.01  # s between two looks at the held messages
 SLOW_SERVICE = 0.05  # s for each message
 ORDER_GAP = 0.001  # s between messages that arrive in their order
 MAX_SERVICE_HOLD = 0.8  # s; after a second, labwatch warns of a snapshot that is not applied
@@ -54,13 +58,12 @@ class _Held:
 class Delays:
     """The held messages and the slow services of a cluster.
 
-    endnames   for each server, the names of its current ends to all servers
-    note       called with a line for the trial's log, and perhaps its StepKind
+    `note` is called with a line for the trial's log, and perhaps its StepKind.
     """
 
-    def __init__(self, net: labrpc.Network, endnames: Sequence[Sequence[Hashable]], note: Callable[..., None]) -> None:
+    def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None]) -> None:
         self._net = net
-        self._endnames = endnames
+        self._routes = routes
         self._note = note
         self._slow: frozenset[int] = frozenset()
         self._mu = threading.Lock()  # guards the next three
@@ -84,6 +87,20 @@ class Delays:
         self._note(f"hold the service of {server} at index {index}", "hold")
         with self._mu:
             self._service_holds[server] = index
+
+    @property
+    def has_held(self) -> bool:
+        """Whether a message or a service has been held since the last `release` or `lose`."""
+        with self._mu:
+            return bool(self._held)
+
+    def wait_until_held(self, seconds: float) -> bool:
+        """Wait up to `seconds` until a message is held, and return whether one is."""
+        for _ in range(round(seconds / POLL)):
+            if self.has_held:
+                break
+            time.sleep(POLL)
+        return self.has_held
 
     def stop_holding(self) -> None:
         """Let new messages pass. Held ones stay held."""
@@ -130,7 +147,7 @@ class Delays:
 
     def _add(self, hold: _Hold) -> None:
         what = " ".join(filter(None, [hold.method, "replies" if hold.is_reply else "requests"]))
-        self._note(f"hold {what} from {sorted(hold.senders)} to {sorted(hold.receivers)}", "hold")
+        self._note(f"hold {what} from {_name(hold.senders)} to {_name(hold.receivers)}", "hold")
         with self._mu:
             self._holds.append(hold)
         self._net.detain = self._detain
@@ -150,11 +167,10 @@ class Delays:
 
     def _detain(self, request: labrpc.Request, is_reply: bool) -> bool:
         """Wait while a message is held, and return whether it goes on."""
-        caller = next((i for i, names in enumerate(self._endnames) if request.endname in names), None)
-        if caller is None or not self._holds:  # a clerk's Call, or one of a crashed instance
+        route = self._routes.get(request.endname)
+        if route is None or not self._holds:  # the end of an instance that has a successor has no route
             return True
-        called = self._endnames[caller].index(request.endname)
-        sender, receiver = (called, caller) if is_reply else (caller, called)
+        sender, receiver = reversed(route) if is_reply else route
         with self._mu:
             if not any(
                 hold.is_reply == is_reply
@@ -184,6 +200,12 @@ def _is_of(request: labrpc.Request | None, method: str) -> bool:
 def _describe(senders: Collection[int] | None, method: str) -> str:
     messages = f"the held messages of {method}" if method else "the held messages"
     return messages if senders is None else f"{messages} from {sorted(senders)}"
+
+
+def _name(numbers: Collection[int]) -> str:
+    """Name some servers, or some clients, as the log numbers them."""
+    are_clients = bool(numbers) and max(numbers) < 0
+    return f"clients {sorted(-1 - number for number in numbers)}" if are_clients else str(sorted(numbers))
 
 
 def _plainly(method: str) -> str:

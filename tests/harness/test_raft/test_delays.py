@@ -39,7 +39,7 @@ class Cluster:
             self.net.Connect(name, name[1])
             self.net.Enable(name, True)
         self.rafts = [self.start(i) for i in range(3)]
-        self.delays = Delays(self.net, names, lambda line, kind="": None)
+        self.delays = Delays(self.net, {name: name for name in self.ends}, lambda line, kind="": None)
         self.results: dict[str, bool] = {}
 
     def start(self, i: int) -> Raft:
