@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import hashlib
 import json
@@ -22,18 +21,27 @@ def lab_version() -> str:
 
     Solutions, skeletons and line ends do not count, so a handout has the version of the lab that made it.
     """
-    files = {file.relative_to(HOME).as_posix(): _digest_of_text(file) for file in harness_files()}
-    digest = hashlib.sha256(json.dumps([files, digests_of_tests()], sort_keys=True).encode()).hexdigest()
+    digest = hashlib.sha256(json.dumps([digests_of_harness(), digests_of_tests()], sort_keys=True).encode()).hexdigest()
     return f"{RELEASE}+{digest[:12]}"
+
+
+def digests_of_harness() -> dict[str, str]:
+    """A digest of each file of the harness. A handout's manifest has those of the packages that the handout omits."""
+    files = {file.relative_to(HOME).as_posix(): _digest_of_text(file) for file in harness_files()}
+    return _digests_in_manifest("omitted") | files
 
 
 def digests_of_tests() -> dict[str, str]:
     """A digest of each part's file of tests. A handout's manifest has those of the parts that the handout omits."""
-    digests: dict[str, str] = {}
-    with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
-        digests.update(json.loads((HOME / MANIFEST).read_bytes())["tests"])
     files = (TESTS / part.file for part in PARTS.values())
-    return digests | {file.name: _digest_of_text(file) for file in files if file.is_file()}
+    return _digests_in_manifest("tests") | {file.name: _digest_of_text(file) for file in files if file.is_file()}
+
+
+def _digests_in_manifest(key: str) -> dict[str, str]:
+    try:
+        return dict(json.loads((HOME / MANIFEST).read_bytes())[key])
+    except (OSError, ValueError, KeyError, TypeError):
+        return {}
 
 
 def _digest_of_text(file: Path) -> str:

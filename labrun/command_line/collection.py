@@ -14,7 +14,7 @@ from labrun import HOME, TESTS
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
-from labrun.labs import DEFAULT_LAB, LABS, PARTS, PIECES, uses_harness_of
+from labrun.labs import DEFAULT_LAB, LABS, PARTS, PIECES, replaces_lab, uses_harness_of
 from labrun.labs.own import own_lab_around
 from labrun.labs.record import Lab
 from labrun.solution import package_names
@@ -102,6 +102,12 @@ def selecting_text(config: pytest.Config) -> str:
     return _NEGATED.sub("", f"{config.option.markexpr} {config.option.keyword}")
 
 
+def is_named(config: pytest.Config, test: str) -> bool:
+    """Whether a word of -k or a path asks for a test by its name."""
+    words = _selecting_words(config.option.keyword.lower())
+    return any(word in test.lower() for word in words) or any(f"::{test}" in path for path in config.args)
+
+
 def is_deselected(config: pytest.Config, test: pytest.Item) -> bool:
     """Whether -m certainly deselects a test. Its trials are not collected then, which saves time for long runs."""
     words = re.findall(r"\w+", config.option.markexpr)
@@ -123,7 +129,7 @@ def choose_paths(config: pytest.Config) -> list[str]:
     if any(file.parent == TESTS for file in files):
         return config.args
     has_tests = not all(map(_has_only_scenarios, selected))
-    if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, has_tests):
+    if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, files, has_tests):
         return config.args
     if any(TESTS.is_relative_to(os.path.abspath(path)) for path in config.args):
         # The lab is installed below a path. pytest would drop its tests as a duplicate, or search the environment.
@@ -147,9 +153,11 @@ def _is_suite(config: pytest.Config, files: Sequence[Path]) -> bool:
     )
 
 
-def _asks_for_labs_tests(config: pytest.Config, has_tests: bool) -> bool:
-    """Whether the command line may mean the lab's tests, too. `has_tests` is False if the folder has only scenarios."""
-    if not any(_may_select(config, file) for file in TESTS.glob("test_*.py")):
+def _asks_for_labs_tests(config: pytest.Config, files: Sequence[Path], has_tests: bool) -> bool:
+    """Whether the command line may mean the lab's tests beside `files`. Without `has_tests`, these are scenarios."""
+    replaced = [part.file for lab in LABS if any(replaces_lab(file, lab) for file in files) for part in lab.parts]
+    of_lab = (file for file in TESTS.glob("test_*.py") if file.name not in replaced)
+    if not any(_may_select(config, file) and not is_of_unwanted_lab(file, config) for file in of_lab):
         return False
     names_solution = any(is_chosen(config, piece) for piece in PIECES)
     return bool(config.option.markexpr or (has_tests and (config.option.keyword or names_solution)))

@@ -7,14 +7,14 @@ import re
 import pytest
 
 from labrun.command_line import shell
-from labrun.command_line.chosen_solutions import is_chosen
+from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import words_of
-from labrun.labs import PARTS, lab_of_part
+from labrun.labs import DEFAULT_LAB, PARTS, lab_of_part
 from labrun.labs.record import Piece
 from labrun.trial_id import TrialId, hunt_of
 
-CURRENT_PARTS = {part.current_name: part for part in PARTS.values() if part.current_name}
+CURRENT_PARTS = {name: part for part in PARTS.values() for name in part.current_names}
 """The lab's part for each name on the current pages."""
 
 _CURRENT_PART = re.compile(rf"({'|'.join(CURRENT_PARTS)})\b", re.IGNORECASE)  # alone, or at the end of a test's name
@@ -30,20 +30,43 @@ def note_for_other_part(config: pytest.Config, trial: TrialId) -> str | None:
     meant = _piece_of(CURRENT_PARTS[parts[0]].name)
     if is_chosen(config, _piece_of(parts[0])) or not is_chosen(config, meant):
         return None
-    subject = lab_of_part(parts[0]).parts[0].subject
-    here = f"{' and '.join(parts)} here {'tests' if len(parts) == 1 else 'test'} {subject}"
-    return f"note: {here} on your {meant.name}, as in 2022. {_advice(config)}"
+    lab = lab_of_part(parts[0])
+    here = f"{' and '.join(parts)} here {'tests' if len(parts) == 1 else 'test'} {lab.parts[0].subject}"
+    use = f" on your {meant.name}" if meant in lab.pieces else f", and not your {meant.name}"
+    return f"note: {here}{use}, as in 2022. {_advice(config)}"
 
 
 def note_for_empty_selection(config: pytest.Config) -> str | None:
-    """The line for a run that has selected no test, if -m or -k uses the current names."""
+    """The line for a run that has selected no test, if -m or -k uses the current names, or -k needs a part."""
+    if note := _note_for_test_without_part(config):
+        return note
     parts = _named_parts(config)
     is_old_name_meant = config.option.keyword and not _names_test(config) and set(parts) <= set(PARTS)
     if not parts or is_old_name_meant:
         return None
     lab = lab_of_part(CURRENT_PARTS[parts[0]].name)
-    names = f"{lab.parts[0].name} to {lab.parts[-1].name}"
-    return f"note: {lab.subject.name}'s parts are called {names} here, as in 2022. {_advice(config)}"
+    first, last = lab.parts[0].name, lab.parts[-1].name
+    called = f"part is called {first}" if first == last else f"parts are called {first} to {last}"
+    owner = lab.subject.name if lab is DEFAULT_LAB else f"the {lab.subject.name}"
+    return f"note: {owner}'s {called} here, as in 2022. {_advice(config)}"
+
+
+def _note_for_test_without_part(config: pytest.Config) -> str | None:
+    """The line for a single word of -k that names a test whose name lacks its part. The current names end in one."""
+    word = _CURRENT_PART.sub("", config.option.keyword.strip())
+    if not word.isidentifier() or any(word.lower() in test.lower() for test in _tests_of_default_lab()):
+        return None
+    for part in PARTS:
+        tests = [test for test in names_in_part(part) if word.lower() in test.lower() and not test.endswith(part)]
+        if tests:
+            options = [option for name in (*SOLUTION_OPTIONS, "--sim") for option in words_of(config, name)]
+            command = shell.join(["pytest", "-m", part, "-k", word, *options])
+            return f"note: {tests[0]} is a test of part {part} here. Run: {command}"
+    return None
+
+
+def _tests_of_default_lab() -> list[str]:
+    return [test for part in DEFAULT_LAB.parts for test in names_in_part(part.name)]
 
 
 def _piece_of(part: str) -> Piece:

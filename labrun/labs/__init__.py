@@ -14,8 +14,12 @@ from labrun.labs.own import own_lab_around
 from labrun.labs.record import Lab
 from labrun.trial_id import function_in
 
-LABS = (lab2.LAB, lab3.LAB, lab4.CONTROLLER_LAB, lab4.SHARDED_LAB)
-"""The labs of this project. A lab comes after those on which it builds."""
+LABS = tuple(
+    lab
+    for lab in (lab2.LAB, lab3.LAB, lab4.CONTROLLER_LAB, lab4.SHARDED_LAB)
+    if not lab.first_handout or (lab.home / lab.package / "_harness").is_dir()
+)
+"""The labs of this project, without those that a handout omits. A lab comes after those on which it builds."""
 
 DEFAULT_LAB = LABS[0]
 """The lab that plain `pytest` runs, and the lab of a test that names no other."""
@@ -42,12 +46,26 @@ def with_parts(tests: Iterable[str], stored: Mapping[str, str]) -> dict[str, str
 def part_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> str:
     """Return the part of a test function with these markers, or "" if it has none. Raises LabError."""
     own = own_lab_around(file)
-    names = [part.name for part in own.parts] if own else list(PARTS)
-    if marked := next((marker for marker in markers if marker in names), ""):
-        return marked
-    if own:
-        return next((part.name for part in own.parts if own.tests / part.file == file), "")
-    return part_in_name(test)
+    if own is None:
+        return _first_part([*markers, part_in_name(test)], file)
+    of_file = (part.name for part in own.parts if own.tests / part.file == file)
+    return next((name for name in (*markers, *of_file) if own.part(name)), "")
+
+
+def _first_part(names: Iterable[str], file: Path) -> str:
+    """Return the first of the names that means a part of this project's labs in a file of tests, or ""."""
+    return next((name for name in names if name in PARTS and not is_yielded(lab_of_part(name), file)), "")
+
+
+def is_yielded(lab: Lab, file: Path) -> bool:
+    """Whether the names of a lab's parts have a meaning of the course's own in a file of tests."""
+    return lab.yields_parts and not uses_harness_of(lab, file)
+
+
+def replaces_lab(file: Path, lab: Lab) -> bool:
+    """Whether a file has tests with the marker of a lab's part, but is no addition to this lab."""
+    markers = "|".join(f"[\"']{part.name}[\"']" for part in lab.parts)
+    return is_yielded(lab, file) and re.search(markers.encode(), file.read_bytes()) is not None
 
 
 def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
@@ -57,7 +75,7 @@ def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
     """
     if own := own_lab_around(file):
         return own
-    lab = lab_of_part(part_in_name(test) or part_of_test(file, test, markers))
+    lab = lab_of_part(_first_part([part_in_name(test), *markers], file))
     if lab is not DEFAULT_LAB and uses_harness_of(DEFAULT_LAB, file) and not uses_harness_of(lab, file):
         return DEFAULT_LAB
     return lab
@@ -66,6 +84,8 @@ def lab_of_test(file: Path, test: str, markers: Iterable[str] = ()) -> Lab:
 def lab_of_name(test: str, files: Iterable[Path], part: str = "") -> Lab:
     """Return the lab of a test, by its name. It is one of the lab's own, or is defined in one of `files`."""
     function = function_in(test)
+    if lab_of_part(part).yields_parts and not part_in_name(function):
+        return lab_of_part(part)  # only its own tests get its parts, and a course's test may have the same function
     file = next((file for file in files if f"def {function}(".encode() in file.read_bytes()), None)
     return lab_of_test(file, function, [part]) if file else lab_of_part(part or part_in_name(function))
 

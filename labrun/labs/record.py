@@ -44,7 +44,7 @@ class Part:
     file: str  # with its tests, in Lab.tests
     weight: int = 2  # its share of the time of --check
     saves_state: bool = False  # whether servers must save their state before they answer
-    current_name: str = ""  # on MIT's current pages (6.5840), if they have the same part
+    current_names: tuple[str, ...] = ()  # of the parts with this subject on MIT's current pages (6.5840)
 
 
 @dataclass(frozen=True)
@@ -88,6 +88,8 @@ class Piece:
     setting: str = ""  # the ini setting that may stand for the option
     package: str = ""  # the lab's package that contains the reference
     aliases: tuple[str, ...] = ()  # the lab's packages through which the piece may import its own modules
+    is_found_by_name: bool = False  # as released: only a folder of the package's name stands for the package, and of
+    # the other pieces in its option's folder only a file with the first usual name counts
     released_digests: frozenset[str] = frozenset()  # how the SHA-256 of the main file and its skeleton began
 
     @property
@@ -125,11 +127,14 @@ class Lab:
     parts: tuple[Part, ...]
     pieces: tuple[Piece, ...]  # each builds on those before it; the last one is the lab's subject
     pages: tuple[str, ...] = ()  # for students: pages of the manual, or for an instructor's lab files in `home`
+    optional_tests: tuple[str, ...] = ()  # a grading and --check leave them out, unless the policy gives them points
+    first_handout: str = ""  # the first part whose handout has the lab's package; "" if every handout has it
 
     package: str = ""  # for students, with the harness and the reference solution
     harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
     harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
     sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
+    yields_parts: bool = False  # whether a course's tests without this sign keep the names of the parts for themselves
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
     judge: Lazy[type[Judge]] = Lazy("labrun.isolated.judge.judge:Judge")  # runs the harness with --isolate

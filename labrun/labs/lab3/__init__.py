@@ -18,6 +18,7 @@ SERVICE = Piece(
     module="service",
     package="kvraft",
     aliases=("raft",),
+    is_found_by_name=True,
 )
 
 LAB = Lab(
@@ -25,8 +26,15 @@ LAB = Lab(
     home=HOME,
     tests=TESTS,
     parts=(
-        Part("3A", "a key/value service", "test_3a.py", weight=4, saves_state=True),
-        Part("3B", "a key/value service with snapshots", "test_3b.py", weight=3, saves_state=True),
+        Part("3A", "a key/value service", "test_3a.py", weight=4, saves_state=True, current_names=("4A",)),
+        Part(
+            "3B",
+            "a key/value service with snapshots",
+            "test_3b.py",
+            weight=3,
+            saves_state=True,
+            current_names=("4B", "4C"),
+        ),
     ),
     pieces=(lab2.RAFT, SERVICE),
     pages=("kvraft.md",),

@@ -28,7 +28,8 @@ SHARDED_SERVICE = Piece(
     name="sharded service",
     option="--shardkv",
     help="for part 4B: your sharded key/value service, a folder with server.py and client.py (default: the reference "
-    "service). It runs with the controller that --shardctrler names, and on the Raft that --raft names",
+    "service). It runs with the controller that --shardctrler names, and on the Raft that --raft names, or with those "
+    "in the folder",
     entry_points=(
         EntryPoint(
             "service", "StartServer", "servers, me, persister, maxraftstate, gid, ctrlers, make_end", method="Kill"
@@ -46,31 +47,39 @@ CONTROLLER_LAB = Lab(
     name="lab 4A",
     home=HOME,
     tests=TESTS,
-    parts=(Part("4A", "the shard controller", "test_4a.py", weight=1, saves_state=True),),
+    parts=(Part("4A", "the shard controller", "test_4a.py", weight=1, saves_state=True, current_names=("5A",)),),
     pieces=(lab2.RAFT, CONTROLLER),
     pages=("shardkv.md",),
+    first_handout="4A",
     package="shardctrler",
     harness="shardctrler.config",
     harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
     judge=Lazy("labrun.labs.lab4.isolated.judge:ControllerJudge"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    sign_of_tests=r"shardctrler\.api|\.check_groups\(",
-    sign_of_package="NShards = 10",
+    sign_of_tests=r"\.check_groups\(|(?s:\.makeClient\(.*\.(Join|Leave|Move|Query)\()",
+    yields_parts=True,
+    sign_of_package="between the harness and a shard controller",
 )
 
 SHARDED_LAB = Lab(
     name="lab 4B",
     home=HOME,
     tests=TESTS,
-    parts=(Part("4B", "a sharded key/value service", "test_4b.py", weight=4, saves_state=True),),
+    parts=(
+        Part("4B", "a sharded key/value service", "test_4b.py", weight=4, saves_state=True, current_names=("5B", "5C")),
+    ),
     pieces=(lab2.RAFT, CONTROLLER, SHARDED_SERVICE),
+    pages=CONTROLLER_LAB.pages,
+    optional_tests=("TestChallenge1Delete", "TestChallenge2Unaffected", "TestChallenge2Partial"),
+    first_handout=CONTROLLER_LAB.first_handout,
     package="shardkv",
     harness="shardkv.config",
     harness_modules=(*CONTROLLER_LAB.harness_modules, "shardkv.api", "shardkv.config", "shardkv.workload"),
     judge=Lazy("labrun.labs.lab4.isolated.judge:ShardJudge"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    sign_of_tests=r"shardkv\.workload|\.(StartGroup|ShutdownGroup|joinm|leave)\(",
+    sign_of_tests=r"shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
+    yields_parts=True,
     sign_of_package="def use_controller(",
 )

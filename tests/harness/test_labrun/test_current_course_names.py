@@ -1,4 +1,4 @@
-"""Tests of the line for users who select Raft's parts by the names on MIT's current pages, 3A to 3D."""
+"""Tests of the line for users who select parts by the names on MIT's current pages, such as 3A for 2A."""
 
 from __future__ import annotations
 
@@ -35,6 +35,37 @@ def config_of(pytester: pytest.Pytester, command: str) -> pytest.Config:
 def test_note_for_an_empty_selection(pytester: pytest.Pytester, command: str, advice: str | None) -> None:
     note = note_for_empty_selection(config_of(pytester, command))
     assert note == (advice and f"note: Raft's parts are called 2A to 2D here, as in 2022. For MIT's current {advice}")
+
+
+@pytest.mark.parametrize(
+    ("command", "beginning", "advice"),
+    [
+        ("-m 5A", "the controller's part is called 4A here", "pytest -m 4A"),
+        ("-m 5C --shardkv mine", "the sharded service's part is called 4B here", "pytest -m 4B --shardkv mine"),
+        ("-m 4C --service mine", "the service's parts are called 3A to 3B here", "pytest -m 3B --service mine"),
+        ("-k TestJoinLeave5B --sim", "TestJoinLeave is a test of part 4B", "pytest -m 4B -k TestJoinLeave --sim"),
+        ("-m 5A -k Static", "TestStaticShards is a test of part 4B", "pytest -m 4B -k Static"),
+        ("-k TestRejection5A", "TestRejection5A is a test of part 4B", "pytest -m 4B -k TestRejection"),
+        ("-k TestMulti", "TestMulti is a test of part 4A", "pytest -m 4A -k TestMulti"),
+    ],
+)
+def test_note_for_a_later_lab(pytester: pytest.Pytester, command: str, beginning: str, advice: str) -> None:
+    note = note_for_empty_selection(config_of(pytester, command))
+    assert note.startswith(f"note: {beginning}")
+    assert note.endswith(f": {advice}")
+
+
+@pytest.mark.parametrize(
+    ("command", "note"),
+    [
+        ("-m 4A --service mine", "note: 4A here tests the shard controller, and not your service, as in 2022. For MIT's current 4A (a key/value service), run: pytest -m 3A --service mine"),
+        ("-m 4A --service mine --shardctrler mine", None),
+        ("-m 4A --raft my.py", None),
+    ],
+)  # fmt: skip
+def test_note_for_a_controller_test(pytester: pytest.Pytester, command: str, note: str | None) -> None:
+    trial = TrialId(test="TestMulti", file="test_4a.py", function="TestMulti", part="4A")
+    assert note_for_other_part(config_of(pytester, command), trial) == note
 
 
 @pytest.mark.parametrize(

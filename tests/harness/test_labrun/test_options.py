@@ -624,6 +624,13 @@ def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
     assert "TestBasic3A" in collected(f"--service={REPOSITORY}/kvraft")
 
 
+@needs_whole_lab
+def test_lab_4_runs_only_if_selected(lab: Lab) -> None:
+    assert not {"TestMulti", "TestJoinLeave"} & collected()
+    assert collected("-m", "4A") == {"TestBasic", "TestMulti", "TestMinimalAgain"}
+    assert "TestJoinLeave" in collected(f"--shardkv={REPOSITORY}/shardkv")
+
+
 LONG_TEST = """
 import os, pytest
 
