@@ -153,7 +153,7 @@ def _parser() -> argparse.ArgumentParser:
     add("out", type=Path, metavar="OUT", help="the folder with the results")
     add("name", metavar="NAME", help="the submission, or its student's name, ID or e-mail address, or a beginning")
     add("test", nargs="?", type=_test, default="", metavar="TEST", help="only this test, with its log")
-    add("--which-half", action="store_true", help="run failed tests again with the reference for each half")
+    add("--which-half", action="store_true", help="run failed tests again with the references for all but one piece")
 
     add = command(_repeat, "repeat a submission's first failed trial in the sandbox")
     add("out", type=Path, metavar="OUT", help="the folder with the results")

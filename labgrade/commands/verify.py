@@ -31,7 +31,7 @@ def verify(grading: Grading, processes: int) -> int:
     """Grade both, and print the results. Return 1 if one of them is not as it should be. Raises GradingError."""
     tests = collect(grading)
     labs = [grading.lab_of(test, part) for test, part in tests.items()]
-    pieces, subjects = max((lab.pieces for lab in labs), key=len), {lab.subject for lab in labs}
+    pieces, subjects = list(dict.fromkeys(piece for lab in labs for piece in lab.pieces)), {lab.subject for lab in labs}
     places = {piece: _place_of(grading, piece) for piece in pieces}
     for piece, place in places.items():
         whose = "the course's" if piece.key in grading.solutions else "the lab's"

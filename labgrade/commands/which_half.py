@@ -19,12 +19,12 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
-from labgrade.submissions.pieces import folders_with
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Run
 from labrun.labs.record import Piece
 from labrun.solution.locate import Solution
+from labrun.solution.piece_folders import find_folders
 from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces
 
@@ -42,9 +42,10 @@ def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
         if has_failed and test in ("", key.test) and key.test in labs and len(labs[key.test].pieces) > 1:
             first_failures.setdefault(key.test, key)
     if not first_failures:
-        last = grading.syllabus.labs[-1]
-        if len(last.pieces) == 1:
-            raise GradingError(f"--which-half does not apply to {last.name}, whose solution has one piece")
+        first, *later = grading.syllabus.labs
+        if not later:
+            raise GradingError(f"--which-half does not apply to {first.name}, whose solution has one piece")
+        last = next((lab for lab in reversed(later) if lab in labs.values()), later[0])
         yield f"--which-half: {name} has failed no trial of {test or last.name} with a {last.subject.name}"
         return
     try:
@@ -95,7 +96,8 @@ def _replace_others(submission: Submission, copy: Path, others: Sequence[Solutio
         if piece == submission.piece:
             submission = replace(submission, solution=copy_solution(other, to).relative_to(copy).as_posix())
         else:
-            for folder in list(folders_with(piece, root)):
-                (folder / piece.entry_files[-1]).unlink()  # so that the grader no longer finds the piece there
+            for found in find_folders(piece, root):
+                if not found.is_unknown:  # an unknown folder may hold another piece, and the copy is preferred
+                    (found.folder / piece.entry_files[-1]).unlink()  # so that the grader no longer finds the piece
             copy_solution(other, to)
     return submission

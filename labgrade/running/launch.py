@@ -90,8 +90,7 @@ class Processes:
         folder, _, inside = solution.partition("/")
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
-        labs = (g.lab_of(test, block.parts.get(test, "")) for test in {key.test for key in todo})
-        lab = max(labs, key=lambda lab: len(lab.pieces))
+        labs = [g.lab_of(test, block.parts.get(test, "")) for test in dict.fromkeys(key.test for key in todo)]
         add_modules(self._given_modules, copy / solution, copy)
         judge = g.isolated(stage)
         virtual = g.virtual(stage)
@@ -117,7 +116,7 @@ class Processes:
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             f"--extended-rules={g.extended_rules}",
             *options,
-            *_choose_solutions(g, lab, solution, copy),
+            *_choose_solutions(g, labs, solution, copy),
             f"--timeout={0 if virtual else g.limit_of(stage)}",
         ]
         return (self._no_sandbox if judge else self._sandbox).start(
@@ -131,13 +130,15 @@ class Processes:
         )
 
 
-def _choose_solutions(g: Grading, lab: Lab, solution: str, copy: Path) -> list[str]:
-    """Return the options that name the pieces of a submission. Raises Refused.
+def _choose_solutions(g: Grading, labs: Sequence[Lab], solution: str, copy: Path) -> list[str]:
+    """Return the options that name the pieces of a submission for the tests of some labs. Raises Refused.
 
     A trusted solution is the lab's subject, and runs on the course's solutions or the references for the other pieces.
     """
     if g.trusted:
+        lab = max(labs, key=lambda lab: len(lab.pieces))
         bases = [f"{piece.option}={g.solutions[piece.key]}" for piece in lab.pieces[:-1] if piece.key in g.solutions]
         return [*bases, f"{lab.subject.option}={solution}"]
-    first, *later = lab.pieces
-    return [*(f"{piece.option}={find_piece(piece, lab, copy)}" for piece in later), f"{first.option}={solution}"]
+    later = {piece: lab for lab in labs for piece in lab.pieces[1:]}
+    options = [f"{piece.option}={find_piece(piece, lab, copy)}" for piece, lab in later.items()]
+    return [*options, f"{labs[0].pieces[0].option}={solution}"]

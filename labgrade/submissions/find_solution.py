@@ -8,13 +8,13 @@ import sys
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from labgrade.submissions.pieces import folders_with
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
 from labrpc.harness.wording import listed, one_line
 from labrun.labs import LABS
 from labrun.labs.own import FILE_NAME
 from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
+from labrun.solution.piece_folders import find_folders
 
 __all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
 
@@ -90,10 +90,10 @@ def _outline(source: Source) -> str:
 
 def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
     parent, file = posixpath.split(name)
-    outlines = []
+    outlines, later_files = [], _examine_later_pieces(copy)
     with contextlib.suppress(TooMuchSource):  # the files beside it may be too large to be parsed
         beside = [other for other in folder.python if posixpath.dirname(other) == parent]
-        for other in dict.fromkeys([*beside, *_files_of_later_pieces(copy)]):
+        for other in dict.fromkeys([*beside, *later_files]):
             outlines.append(_outline(folder.source(other)))
     for module in sorted(folder.source(name).imports & ((LAB - _YIELDING) | sys.stdlib_module_names)):
         namesake = posixpath.join(parent, f"{module}.py")
@@ -106,12 +106,16 @@ def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
     return Choice(solution, called, f"{one_line(name)} in {copy.label}{how}", tuple(outlines))
 
 
-def _files_of_later_pieces(copy: Copy) -> list[str]:
-    """The files of a copy that students write in the labs that build on its piece."""
+def _examine_later_pieces(copy: Copy) -> list[str]:
+    """Return the files that students write in the labs that build on a copy's piece. Add a doubt for rival folders."""
     files = []
     for piece in (lab.subject for lab in LABS if copy.piece in lab.pieces[:-1]):
-        for folder in folders_with(piece, copy.root):
-            files += [(folder / Path(file.reference).name).relative_to(copy.root).as_posix() for file in piece.files]
+        found = find_folders(piece, copy.root)
+        folders = [candidate.folder.relative_to(copy.root) for candidate in found]
+        files += [(folder / Path(file.reference).name).as_posix() for folder in folders for file in piece.files]
+        if len(found) > 1 and found[0].ties_with(found[1]):
+            best, rival = (one_line(folder.as_posix()) for folder in folders[:2])
+            copy.doubts.append(f"the folder {rival} holds a {piece.name}, too: the one in {best} counts")
     return [name for name in files if name in copy.files]
 
 

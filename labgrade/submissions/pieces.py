@@ -3,29 +3,26 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 
 from labgrade.submissions.safe_copy import Refused, make_folder
-from labrpc.harness.wording import joined
+from labrpc.harness.wording import joined, listed, one_line
 from labrun.labs.record import Lab, Piece
-
-
-def folders_with(piece: Piece, copy: Path) -> Iterator[Path]:
-    """Yield the folders of a copy that contain all entry files of a piece."""
-    main, *others = piece.entry_files
-    for file in sorted(copy.rglob(main)):
-        if all(file.with_name(name).exists() for name in others):
-            yield file.parent
+from labrun.solution.piece_folders import find_folders, pieces_in
 
 
 def find_piece(piece: Piece, lab: Lab, copy: Path) -> Path:
     """Return the folder with a later piece of a lab, relative to the copy. Raises Refused."""
-    folder = next(folders_with(piece, copy), None)
-    if folder is None:
-        files = joined(f"a {name}" for name in piece.entry_files)
-        raise Refused(f"there is no folder with {files}: hand in your {piece.name} with your {lab.pieces[0].name}")
-    return folder.relative_to(copy)
+    if found := find_folders(piece, copy):
+        return found[0].folder.relative_to(copy)
+    files = joined(f"a {name}" for name in piece.entry_files)
+    held = {file.relative_to(copy).as_posix(): pieces_in(file) for file in sorted(copy.rglob(piece.entry_files[0]))}
+    others = [f"{one_line(name)} is a {pieces[0].name}'s" for name, pieces in held.items() if {*pieces} - {piece}]
+    if others and not any(piece in pieces for pieces in held.values()):
+        folders = joined(other.package for other in lab.pieces)
+        raise Refused(f"there is no {piece.name} ({listed(others)}): hand in the folders {folders}")
+    raise Refused(f"there is no folder with {files}: hand in your {piece.name} with your {lab.pieces[0].name}")
 
 
 def add_modules(modules: Mapping[str, Path], solution: Path, copy: Path) -> None:

@@ -78,6 +78,7 @@ def alike(
     sharing: dict[str, list[str]] = {}
     for lab in syllabus.labs:
         references = _outlines_of(lab.home / file.reference for file in lab.subject.files)
+        given.update(_outlines_of(lab.home / file.skeleton for file in lab.subject.files if file.skeleton))
         if lab is syllabus.first or lab in syllabus.labs_with(parts):
             sharing |= {digest: [REFERENCE] for digest in references}
         else:

@@ -35,6 +35,10 @@ from labgrade.submissions.safe_copy import (
     without_python_suffix,
 )
 from labrpc.harness.wording import one_line
+from labrun.labs import LABS
+
+TAKEN_NAMES = (LAB - {lab.package for lab in LABS if lab.yields_parts}) | sys.stdlib_module_names
+"""The names that the folder of a copy does not get. They never change, because grades folders store paths in it."""
 
 
 class Layout(NamedTuple):
@@ -101,7 +105,7 @@ def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
 
 def _make_root(copy: Copy, name: str) -> None:
     """Make a folder for the files, called `name` if possible, because a package may import itself by that name."""
-    fits = name.isascii() and name.isidentifier() and name not in LAB | sys.stdlib_module_names
+    fits = name.isascii() and name.isidentifier() and name not in TAKEN_NAMES
     copy.root /= name if fits else "submission"
     make_folder(copy.root)
 

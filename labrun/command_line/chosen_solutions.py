@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from labrun.command_line.options import get_option, words_of
@@ -47,10 +49,21 @@ class ChosenSolutions:
         """Return the value of a piece's option, or the folder of another piece if it contains this one, too."""
         if what := get_option(self._config, piece.option):
             return str(what)
-        above = [lab.subject for lab in LABS if piece in lab.pieces[:-1]]
-        folders = filter(None, (get_option(self._config, other.option) for other in above))
-        start = self._config.invocation_params.dir
-        return next((folder for folder in folders if (start / folder / piece.usual_files[0]).is_file()), None)
+        for other in (lab.subject for lab in LABS if piece in lab.pieces[:-1]):
+            folder = get_option(self._config, other.option)
+            if folder and _contains(self._config.invocation_params.dir / folder, piece, other):
+                return str(folder)
+        return None
+
+
+def _contains(folder: Path, piece: Piece, named: Piece) -> bool:
+    """Whether the folder that the option of the piece `named` names has a solution of another piece."""
+    if piece.is_one_file:
+        usual_files = piece.usual_files[:1] if named.is_found_by_name else piece.usual_files
+        return any((folder / name).is_file() for name in usual_files)
+    from labrun.solution.piece_folders import find_folders  # not in other projects, which import this module
+
+    return any(not found.is_unknown for found in find_folders(piece, folder))
 
 
 def is_chosen(config: pytest.Config, piece: Piece) -> bool:

@@ -164,8 +164,8 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--which-half": {
         **FLAG,
-        "help": "for lab 3: run a failed test again with the reference Raft and with the reference service, and say "
-        "which of them makes the difference",
+        "help": "for labs 3 and 4: run a failed test again for each piece of your solution, with the reference "
+        "solutions for the others, and say which piece makes the difference",
     },
     "--hunt": {
         "metavar": "T",

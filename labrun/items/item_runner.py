@@ -332,7 +332,9 @@ class LabTestRunner(ItemRunner):
             self.execution.record_changes(self._lab_test(), error)
         if self.settings.which_half and len(self.execution.lab.pieces) > 1 and self.execution.trial and number == 1:
             self._cancel_timeout()
-            self.which_half = compare_pieces(self.execution.lab, self._first_failure_of)
+            self.which_half = compare_pieces(
+                self.execution.lab, self._first_failure_of, own=self.execution.solutions.own
+            )
 
     def _first_failure_of(self, piece: Piece) -> int | None:
         """Run the test with one piece of the user's. Return the first seed that fails, or None."""

@@ -239,12 +239,11 @@ class TrialReport:
         return [*rules.lines(record.causes), *rules.unchecked]
 
     def _which_half_advice(self) -> str:
-        """Mention --which-half if the solution has several pieces, and all are the user's own."""
-        s, solutions = self._settings, self._solutions
-        is_own = len(solutions.pieces) > 1 and not any(map(solutions.is_reference, solutions))
-        if not is_own or s.which_half or s.hunt or s.isolate or not has_references():
+        """Mention --which-half if several pieces of the solution are the user's own."""
+        s, own = self._settings, self._solutions.own
+        if len(own) < 2 or s.which_half or s.hunt or s.isolate or not has_references():
             return ""
-        pieces = joined((f"the {piece.name}" for piece in solutions.lab.pieces), "or")
+        pieces = joined((f"the {piece.name}" for piece in own), "or")
         return f"add --which-half to learn whether {pieces} makes the difference"
 
     def _describe_races(self) -> str:

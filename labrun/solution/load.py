@@ -20,6 +20,8 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
+from labrun.lab_files import LAB_MODULES
+from labrun.labs import LABS, PIECES
 from labrun.solution import package_names
 from labrun.solution.imports import aliases, any_normalization
 from labrun.solution.libraries import own_libraries
@@ -66,6 +68,7 @@ def loaded(solution: Solution) -> Iterator[ModuleType]:
                 context.enter_context(aliases(solution.name, package))
             if solution.replaces_package:
                 context.enter_context(aliases(solution.name, solution.piece.package))
+            check_imports(solution)
             module = _execute(solution)
             check_offers(module, solution)
             yield module
@@ -147,6 +150,29 @@ def add_entry_points(module: ModuleType, solution: Solution, import_module: Call
             beside = import_module(f"{solution.name}.{entry.module}")
             if hasattr(beside, entry.name):
                 setattr(module, entry.name, getattr(beside, entry.name))
+
+
+@functools.cache
+def check_imports(solution: Solution) -> None:
+    """Raise SolutionError if a solution imports the solution of an earlier lab on which its own lab does not build.
+
+    The import would find the student's module in a handout, the reference in this project, and nothing in a grading.
+    """
+    piece = solution.piece
+    if piece not in PIECES:
+        return
+    place = PIECES.index(piece)
+    unused = {other.package for other in PIECES[:place] if other not in LABS[place].pieces}
+    if not unused:
+        return
+    unused -= set(package_names.own_packages(solution.folders))
+    for file in solution.likely_files():
+        modules = {".".join(name.split(".")[:2]) for name in imported_by(file) if "." in name}
+        if foreign := sorted(module for module in modules - LAB_MODULES if module.partition(".")[0] in unused):
+            raise SolutionError(
+                f"cannot load the solution {solution.what}: {file.name} imports {foreign[0]}, but a {piece.name} runs "
+                f"without {foreign[0].partition('.')[0]}: copy the code that you need into the folder of {file.name}"
+            )
 
 
 def check_offers(module: ModuleType, solution: Solution) -> None:

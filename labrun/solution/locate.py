@@ -6,7 +6,8 @@ For a piece of one file, WHAT is one of these:
 - a folder, in which the grader's rules find the file (labrun.solution.in_folder);
 - a dotted module name, found where `import` would find it.
 
-For a piece of several files, WHAT is a folder that has them under their usual names, or a file with all entry points.
+For a piece of several files, WHAT is a folder that has them under their usual names, also in a folder below it
+(labrun.solution.piece_folders), or a file with all entry points.
 
 `find` looks at files only, and raises SolutionError.
 """
@@ -60,9 +61,11 @@ class Solution:
 
     @property
     def replaces_package(self) -> bool:
-        """Whether it has several files and comes from another copy of its lab's package, so that these import it."""
-        package = self.piece.package
-        return not self.piece.is_one_file and self.root.name == package and self.root != HOME / package
+        """Whether it has several files, lies outside its lab's package, and is imported by that package's name."""
+        piece = self.piece
+        if piece.is_one_file or self.root == HOME / piece.package:
+            return False
+        return self.root.name == piece.package or not (piece.is_found_by_name or _needs_reference(self))
 
     @property
     def folders(self) -> list[Path]:
@@ -139,6 +142,16 @@ def _owns(solution: Solution, path: str) -> bool:
 
 
 @functools.cache
+def _needs_reference(solution: Solution) -> bool:
+    """Whether a solution of a piece with several files lacks one of them, or imports its namesake in the reference."""
+    piece = solution.piece
+    files = [solution.root / Path(file.reference).name for file in piece.files]
+    if solution.file != files[0] or not all(map(Path.is_file, files)):
+        return True
+    return any(f"{piece.package}.{file.stem}" in imported_by(file) for file in files)
+
+
+@functools.cache
 def _foreign_folders(piece: Piece) -> list[Path]:
     """The project's folders with tests and with solutions of other pieces."""
     return [TESTS, HOME / "labgrade", *(HOME / name for name in STUDENT_PACKAGES if name not in piece.aliases)]
@@ -203,10 +216,21 @@ def _check_file(path: Path) -> Path:
 
 
 def _find_usual_file(path: Path, piece: Piece) -> Path:
-    for file in (path, *(path / name for name in piece.usual_files)):
-        if file.suffix == ".py" and file.is_file():
-            return file
-    raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.usual_files[0]}")
+    """The main file of a piece with several files. `path` is this file, its folder, or a folder above."""
+    if path == HOME / piece.package and (HOME / piece.main_file).is_file():
+        return HOME / piece.main_file
+    from labrun.solution.piece_folders import find_folders, pieces_in  # the usual run does without
+
+    usual = [path / name for name in ("", *piece.usual_files)]
+    held = {file: pieces_in(file) or [piece] for file in usual if file.suffix == ".py" and file.is_file()}
+    if fitting := [file for file, pieces in held.items() if piece in pieces]:
+        return fitting[0]
+    if found := find_folders(piece, path):
+        return found[0].folder / piece.entry_files[0]
+    if held:
+        file, (other, *_) = next(iter(held.items()))
+        raise SolutionError(f"{file} belongs to a {other.name}, not to a {piece.name}: name it with {other.option}")
+    raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.entry_files[0]}")
 
 
 def _find_in_folder(path: Path, piece: Piece) -> str:

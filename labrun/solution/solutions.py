@@ -47,6 +47,11 @@ class Solutions:
         """Whether a solution has the place of the lab's own. In a handout, the student's solution has it."""
         return solution.file == self.lab.home / solution.piece.main_file
 
+    @property
+    def own(self) -> list[Piece]:
+        """The pieces whose solutions do not have the place of the lab's own."""
+        return [solution.piece for solution in self if not self.is_reference(solution)]
+
     def with_references(self, *, but: Piece) -> Solutions:
         """Replace all solutions but one by the lab's own. Raises SolutionError if one is missing."""
         pieces = [s if s.piece == but else find(s.piece.default, self.lab.home, s.piece) for s in self]

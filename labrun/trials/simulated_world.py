@@ -15,7 +15,7 @@ from labrpc.harness.threads import Stacks, number_of
 from labrun.lab_files import harness_of
 from labrun.labs import DEFAULT_LAB
 from labrun.moved_modules import MOVED_MODULES
-from labrun.solution.load import add_entry_points, check_offers, load_error
+from labrun.solution.load import add_entry_points, check_imports, check_offers, load_error
 from labrun.solution.locate import Solution
 from labsim import SimulationError, World
 from labsim.scheduler.core import Schedule, WakeUpLatency
@@ -94,6 +94,7 @@ def observe_encoding(world: World) -> None:
 
 def load_solution(world: World, solution: Solution) -> ModuleType:
     """Execute the solution in a world, inside `labrun.solution.load.importable`. Raises SolutionError."""
+    check_imports(solution)
     for package in map(world.import_module, solution.piece.aliases):
         package.__path__ = [*package.__path__, str(solution.file.parent)]  # see labrun.solution.imports
     if solution.replaces_package:
