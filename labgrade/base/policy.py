@@ -6,7 +6,7 @@
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
     trials = 50                           # of each test
     rule = "all"                          # points only if all trials pass; or "share": in proportion
-    points = {TestReElection2A = 20}      # of a test; 10 for all others
+    points = {TestReElection2A = 20}      # of a test; 10 for all others, except optional ones
     warning_cost = 0.1                    # the share of a test's points that a warning costs, 0 to 1
     hunt = 500                            # scenarios to hunt with, in each part with a passed test (0: no hunt)
     hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1

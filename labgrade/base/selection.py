@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 import pytest
@@ -18,6 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
+from labrun.labs import replaces_lab
 from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error
@@ -38,19 +39,22 @@ def pytest_arguments(g: Grading) -> list[str]:
 def files_of_lab(g: Grading) -> list[Path]:
     """Return the labs' test files, with a later lab only if `parts` names one of its parts.
 
-    A course's own file with the name of a later lab's tests replaces that lab.
+    A course's own file replaces a later lab if it has the name of that lab's tests, or takes the name of its part.
     """
-    syllabus, own = g.syllabus, {Path(file).name for file in g.tests}
+    syllabus, own = g.syllabus, list(map(Path, g.tests))
     left_out: set[str] = set()
     for lab in syllabus.labs[1:]:
         files = {part.file for part in lab.parts}
-        if files & own or not any(part.name in g.parts for part in lab.parts):
+        is_replaced = any(file.name in files or (file.is_file() and replaces_lab(file, lab)) for file in own)
+        if is_replaced or not any(part.name in g.parts for part in lab.parts):
             left_out |= files
     return [file for file in syllabus.test_files if file.name not in left_out]
 
 
-def collect(g: Grading) -> dict[str, str]:
+def collect(g: Grading, wanted: Collection[str] = ()) -> dict[str, str]:
     """Return the part of each test that a grading runs, by the test's name and in pytest's order.
+
+    A lab's optional test is among them only if the policy's `points` or `wanted` name it.
 
     Raises GradingError if there are none, if a selected test cannot be graded, if a file of the course's own has no
     selected test, or if the policy has points for a test that does not exist.
@@ -71,7 +75,9 @@ def collect(g: Grading) -> dict[str, str]:
     unknown = g.points.keys() - {*tests, *listing.deselected} - _defined_in(others)
     if unknown:
         raise GradingError(f"points: there is no test {min(unknown)} among {', '.join(tests)}")
-    return tests
+    optional = {test for test, part in tests.items() if test in g.lab_of(test, part).optional_tests}
+    left_out = optional.difference(g.points, wanted)
+    return {test: part for test, part in tests.items() if test not in left_out}
 
 
 def _advice_on_parts(syllabus: Syllabus) -> str:

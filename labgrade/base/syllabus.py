@@ -81,7 +81,7 @@ class Syllabus:
 
     def pages_of(self, parts: Collection[str]) -> list[str]:
         """Return the pages that students need for these parts."""
-        return [page for lab in self.labs_with(parts) for page in lab.pages]
+        return list(dict.fromkeys(page for lab in self.labs_with(parts) for page in lab.pages))
 
     def parts_until(self, last: str) -> list[str]:
         """Return the names of a part and of the parts before it."""

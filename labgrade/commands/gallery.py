@@ -167,7 +167,8 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
     """
     selected = select(parts, only, grading)
     # With the policy's parts, because `collect` requires a test from each of the course's files
-    parts_of_tests = collect(replace(grading, parts=" or ".join([*{bug.part for bug in selected}, grading.parts])))
+    with_all_parts = replace(grading, parts=" or ".join([*{bug.part for bug in selected}, grading.parts]))
+    parts_of_tests = collect(with_all_parts, wanted=[test for bug in selected for test, _ in bug.caught_by])
     wrong = 0
     for part in parts:
         of_part = [bug for bug in selected if bug.part == part]

@@ -41,6 +41,8 @@ def make_classroom(folder: Path, grading: Grading, names: Mapping[str, str]) -> 
         files = [file.relative_to(syllabus.first.tests).as_posix() for file in files_of_lab(grading)]
         files = [handout.tests_folder + name for name in (*files, *(file.name for file in own))]
         policy["files"] = [file for file in dict.fromkeys(files) if (folder / file).exists()]
+        optional = [test for lab in syllabus.labs_with(of_lab) for test in lab.optional_tests]
+        policy["left_out"] = [test for test in optional if test not in names]
         (github / "policy.json").write_text(json.dumps(policy, indent=1))
     except OSError as e:
         raise GradingError(f"cannot write the workflow: {e}") from None

@@ -2,7 +2,7 @@
 
 A handout contains the lab's packages, its tests, its pages (labgrade.handout.handout_pages), and the skeletons in the
 places of the solutions. It does not contain solutions, `labgrade` or `tests/harness/staff`. README.md and
-pyproject.toml come from `templates/`.
+pyproject.toml come from `templates/`. A later lab's package may be left out (`Lab.first_handout`).
 
 The handout of an instructor's own lab has the layout of the lab's folder (labgrade.base.own_lab_files), and this
 project's packages in the folder TOOLS.
@@ -31,10 +31,11 @@ from labgrade.handout import lab_copy
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
-from labrun.lab_files import MANIFEST
+from labrun.lab_files import MANIFEST, PACKAGES
+from labrun.labs import LABS
 from labrun.labs.own import FILE_NAME
 from labrun.labs.record import Lab
-from labrun.version import digests_of_tests, lab_version
+from labrun.version import digests_of_harness, digests_of_tests, lab_version
 
 TOOLS = "labtools"
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
@@ -68,8 +69,18 @@ class Handout:
         return f"{TOOLS}/{MANIFEST}" if self.syllabus.own_lab else MANIFEST
 
     @property
+    def _labs(self) -> list[Lab]:
+        """The labs whose skeletons are included."""
+        return [lab for lab in self.syllabus.labs if lab.first_handout in ("", *self.parts)]
+
+    @property
+    def _packages(self) -> list[str]:
+        omitted = {lab.package for lab in LABS if lab.first_handout and lab not in self._labs}
+        return [package for package in PACKAGES if package not in omitted]
+
+    @property
     def _solution_files(self) -> set[str]:
-        return {file.reference for lab in self.syllabus.labs for file in lab.subject.files}
+        return {file.reference for lab in self._labs for file in lab.subject.files}
 
     def make(self, destination: Path) -> list[str]:
         """Write a new folder and return lines that describe it. Raises GradingError."""
@@ -107,8 +118,9 @@ class Handout:
             stored = manifest.get("grading")
             rules = msgspec.convert(stored, Rules) if stored else Rules.in_readme(destination)
             with scratch_folder() as scratch:
-                self._keeping(destination, dict(manifest["files"]))._write(scratch / "lab", rules)
-                return merge(scratch / "lab", destination, self._manifest, self._solution_files)
+                updated = self._keeping(destination, dict(manifest["files"]))
+                updated._write(scratch / "lab", rules)
+                return merge(scratch / "lab", destination, self._manifest, updated._solution_files)
         except OSError as e:
             raise GradingError(f"{e.filename}: {e.strerror}: --update needs a folder made by handout") from None
         except (ValueError, KeyError, TypeError):
@@ -152,16 +164,22 @@ class Handout:
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
         if self.grading:
             check_not_revealed(self.grading, to, "the handout")
-        files = _digests(to, omit=self._solution_files)
-        manifest = {"lab": lab_version(), "files": files, "tests": digests_of_tests(), "grading": asdict(rules)}
+        harness, packages = digests_of_harness(), self._packages
+        manifest = {
+            "lab": lab_version(),
+            "files": _digests(to, omit=self._solution_files),
+            "tests": digests_of_tests(),
+            "omitted": {name: digest for name, digest in harness.items() if name.partition("/")[0] not in packages},
+            "grading": asdict(rules),
+        }
         (to / self._manifest).write_text(json.dumps(manifest, indent=1))
 
     def _write_labs_of_project(self, to: Path) -> None:
         syllabus, parts = self.syllabus, self.parts
-        lab_copy.write_packages(to)
+        lab_copy.write_packages(to, self._packages)
         lab_copy.write_tests(to / "tests", omit={p.file for p in syllabus.parts.values() if p.name not in parts})
-        lab_copy.write_pyproject(to, omit=GRADERS_DEPENDENCIES)
-        lab_copy.copy_files({f.reference: to / f.skeleton for lab in syllabus.labs for f in lab.subject.files}, to)
+        lab_copy.write_pyproject(to, self._packages, omit=GRADERS_DEPENDENCIES)
+        lab_copy.copy_files({f.reference: to / f.skeleton for lab in self._labs for f in lab.subject.files}, to)
         lab_copy.copy_files({test.name: test for test in self.tests}, to / "tests")
         if self.harness:
             lab_copy.copy_folder(HARNESS_TESTS, to / "tests" / "harness")
@@ -184,8 +202,8 @@ class Handout:
                 if file.is_relative_to(skeleton.parent):
                     files[str(Path(main.reference).parent / name)] = files.pop(file.relative_to(lab.home).as_posix())
         lab_copy.copy_files(files, to)
-        lab_copy.write_packages(to / TOOLS)
-        lab_copy.write_pyproject(to, omit=GRADERS_DEPENDENCIES, packages=TOOLS, tests=".")
+        lab_copy.write_packages(to / TOOLS, self._packages)
+        lab_copy.write_pyproject(to, self._packages, omit=GRADERS_DEPENDENCIES, packages=TOOLS, tests=".")
 
     def _up_to_last_part(self, lab: Lab) -> Lab:
         return replace(lab, parts=tuple(part for part in lab.parts if part.name in self.parts))

@@ -25,12 +25,12 @@ def write_autograder(to: Path) -> None:
     copy_folder(HOME / "labgrade", to / "labgrade")
 
 
-def write_packages(to: Path) -> None:
-    """Write the packages without the reference solutions."""
-    for name in PACKAGES:
+def write_packages(to: Path, names: Collection[str] = PACKAGES) -> None:
+    """Write some of the packages, without the reference solutions."""
+    for name in names:
         copy_folder(HOME / name, to / name)
     for solution in SOLUTIONS:
-        (to / solution).unlink()
+        (to / solution).unlink(missing_ok=True)
 
 
 def write_tests(to: Path, omit: Collection[str] = ()) -> None:
@@ -38,8 +38,13 @@ def write_tests(to: Path, omit: Collection[str] = ()) -> None:
     copy_files({file.relative_to(TESTS).as_posix(): file for file in lab_tests() if file.name not in omit}, to)
 
 
-def write_pyproject(to: Path, omit: tuple[str, ...] = (), packages: str = ".", tests: str = "tests") -> None:
-    """Write pyproject.toml with the lab's dependencies except `omit`, and with the folders of packages and tests."""
+def write_pyproject(
+    to: Path, names: Collection[str] = PACKAGES, omit: tuple[str, ...] = (), packages: str = ".", tests: str = "tests"
+) -> None:
+    """Write pyproject.toml for the packages `names`, with the lab's dependencies except `omit`.
+
+    `packages` and `tests` are the folders that contain these.
+    """
     declared = importlib.metadata.requires("raft-lab") or []
     needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(omit)]
     text = fill_in(
@@ -47,7 +52,7 @@ def write_pyproject(to: Path, omit: tuple[str, ...] = (), packages: str = ".", t
         version=RELEASE,
         dependencies='", "'.join(needed),
         where=packages,
-        packages='", "'.join(f"{name}*" for name in (*PACKAGES, "labgrade")),
+        packages='", "'.join(f"{name}*" for name in (*names, "labgrade")),
         tests=tests,
     )
     (to / "pyproject.toml").write_text(text, encoding="utf-8")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
@@ -41,6 +41,7 @@ class Screen:
     selection: Sequence[str]  # the paths, -m and -k of this run
     next_part: str  # the part to write after the selected ones, or ""
     other_tests: Sequence[str] = ()  # that are selected, but lack the lab's fixture
+    optional_tests: Mapping[str, str] = field(default_factory=dict)  # that were left out, with their parts
 
     @property
     def finding(self) -> Finding | None:
@@ -185,6 +186,10 @@ class Screen:
         if runner.repaired:
             repaired = listed([_where(f) for f in runner.repaired], MAX_NAMES)
             yield f"failed before your change, and passes now: {repaired}"
+        if self.optional_tests and not self.has_mistake:
+            test, part = next(iter(self.optional_tests.items()))
+            command = shell.join(["pytest", "-m", part, "-k", test, *self.solution_options, "--check"])
+            yield f"optional, and not checked: {listed(list(self.optional_tests), MAX_NAMES)}. To check one: {command}"
         if gaps := self._gaps():
             yield f"did not {'run' if runner.interruptions.has_happened else 'fit into the time'}: {'; '.join(gaps)}"
 

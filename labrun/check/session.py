@@ -22,7 +22,7 @@ from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
 from labrun.command_line import pytest_internals
-from labrun.command_line.collection import names_in_part
+from labrun.command_line.collection import is_named, names_in_part
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
@@ -79,10 +79,20 @@ class CheckSession:
         others = Selection.of(session.items).others
         if not items:
             raise pytest.UsageError(f"--check does not apply to a test that {WITHOUT_FIXTURE}: {listed(others)}")
-        self._check(items, others)
+        optional = [item for item in items if self._is_unwanted(item)]
+        if optional == items:
+            optional = []
+        self._check([item for item in items if item not in optional], others, optional)
         return True
 
-    def _check(self, items: Sequence[pytest.Item], other_tests: Sequence[str]) -> None:
+    def _is_unwanted(self, item: pytest.Item) -> bool:
+        """Whether a test is optional, gives no points, and is not named on the command line."""
+        test = item.stash[TRIAL].test
+        if test not in _lab_of(item).optional_tests or (self._policy and test in self._policy.points):
+            return False
+        return not is_named(self._config, test)
+
+    def _check(self, items: Sequence[pytest.Item], other_tests: Sequence[str], optional: Sequence[pytest.Item]) -> None:
         """Run the check on the lab tests `items`, and save its results."""
         config, s = self._config, get_settings(self._config)
         assert s.check is not None
@@ -95,7 +105,8 @@ class CheckSession:
         checks, graded = checks_for(parts, self._policy), graded_tests(self._policy) if self._policy else set()
         runner = Runner(parts, checks, results, graded, self._cores, self._start, self._progress, interruptions)
         next_part = self._part_after(parts, items)
-        self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests)
+        left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
+        self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out)
         began = time.monotonic()
         with interruptions.catching_signals():
             try:
@@ -128,7 +139,9 @@ class CheckSession:
     def _part_after(self, parts: Sequence[Part], items: Sequence[pytest.Item]) -> str:
         """Return the part that follows the selected ones in their lab, if the student has its tests and needs it."""
         last = next((part.name for part in reversed(parts) if part.name), "")
-        names = [part.name for part in _lab_of(next(i for i in items if i.stash[TRIAL].part == last)).parts]
+        lab = _lab_of(next(item for item in items if item.stash[TRIAL].part == last))
+        records = [other for other in LABS if other.pages == lab.pages] or [lab]  # a lab may have one for each part
+        names = [part.name for record in records for part in record.parts]
         later = names[names.index(last) + 1 :] if last in names else []
         needed = needed_parts(self._contained_parts(), self._parts_of_handout())
         return next((part for part in later if part in needed), "")
@@ -223,7 +236,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     tests = tuple(dict.fromkeys(item.stash[TRIAL].test for item in items))
     described = lab.part(name)
     has_hunt = lab.hunts is not None and name in lab.hunts.load()
-    of_lab = set(names_in_part(name)) if has_hunt else set()
+    of_lab = set(names_in_part(name)).difference(lab.optional_tests) if has_hunt else set()
     return Part(
         name,
         tests,

@@ -50,6 +50,8 @@ def run(policy: dict[str, Any]) -> list[Record]:
         command += [f"--extended-rules={policy['extended_rules']}"]
         command += [f"--seed={policy['seed']}", f"--report={report}"]
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
+        if policy["left_out"]:
+            command += ["-k", f"not ({' or '.join(policy['left_out'])})"]
         subprocess.run([*command, *policy["files"]], stdout=sys.stderr)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []

@@ -59,7 +59,7 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
 
     tree = tmp_path / "tree"
     Handout("2A", harness=False).make(tree)
-    for name in (*SOLUTIONS, "raft/delays.py"):
+    for name in (*(name for name in SOLUTIONS if (tree / name).exists()), "raft/delays.py"):
         (tree / name).write_text("# the student's own")
     config = tree / "raft/config.py"
     config.write_bytes(config.read_bytes().replace(b"\n", b"\r\n"))  # as Git for Windows does
@@ -162,7 +162,9 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
     names = syllabus.pages_of(parts)
     pages = {name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names}
     pages["README.md"] = readme_of_project(syllabus, parts, Rules(), harness=True)
-    others = [part for part in PARTS if part not in parts] + (["lab 3", "Lab 3"] if "3A" not in parts else [])
+    others = [part for part in PARTS if part not in parts] + [
+        f"{word} {number}" for number in "34" for word in ("lab", "Lab") if f"{number}A" not in parts
+    ]
     for name, page in pages.items():
         page = re.sub(r"(?sm)^## If you follow MIT's current pages.*?^## ", "", page)  # MIT calls part 2A 3A
         assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
@@ -179,7 +181,7 @@ def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tr
         "--raft",
     ]
     assert "\n  --hunt" in rest
-    assert not re.search(r"\n  (--service|--which-half)", rest)
+    assert not re.search(r"\n  (--service|--shard|--which-half)", rest)
     assert re.search(r"(?s)\n  --service.*\n  --which-half", run_module("pytest", "--help", cwd=REPOSITORY).stdout)
 
 

@@ -222,7 +222,7 @@ def test_grades_folder_rejects_another_grading(
 @pytest.mark.parametrize(
     ("arguments", "complaint"),
     [
-        (["carol.py", "--out", "out", "-m", "4A"], "-m '4A' selects no tests"),
+        (["carol.py", "--out", "out", "-m", "9A"], "-m '9A' selects no tests"),
         (["carol.py", "--out", "out", "--points", "TestX=3"], "there is no test TestX among TestInitialElection2A"),
         (["carol.py", "--out", "."], "is not empty, and has no grading to go on with"),
     ],

@@ -21,7 +21,7 @@ from labgrade.base.selection import collect
 from labrun import TESTS
 from labrun.labs import PARTS
 
-READY = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"]}
+READY = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}
 
 
 def read_ready(part: str) -> Grading:
@@ -30,9 +30,9 @@ def read_ready(part: str) -> Grading:
 
 @pytest.mark.release
 @pytest.mark.parametrize("part", READY)
-def test_ready_policy_selects_all_tests_of_its_part_and_no_others(part: str) -> None:
+def test_ready_policy_selects_all_required_tests_of_its_part_and_no_others(part: str) -> None:
     sources = "".join((TESTS / PARTS[name].file).read_text() for name in READY[part])
-    defined = re.findall(r"^def (Test\w+)", sources, re.MULTILINE)
+    defined = re.findall(r"^def (Test(?!Challenge)\w+)", sources, re.MULTILINE)
     assert list(collect(read_ready(part))) == defined
 
 

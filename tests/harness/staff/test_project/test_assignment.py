@@ -1,7 +1,8 @@
-"""Tests that the assignment (docs/assignment.md and docs/kvraft.md) is in step with the lab's tests."""
+"""Tests that the assignment (docs/assignment.md, kvraft.md and shardkv.md) is in step with the lab's tests."""
 
 from __future__ import annotations
 
+import inspect
 import re
 import runpy
 from collections.abc import Callable
@@ -16,10 +17,10 @@ from kvraft import config as service_config
 from kvraft import workload
 from labgrade.__main__ import main
 from labrun import TESTS
-from labrun.labs import PARTS, lab3
+from labrun.labs import PARTS, lab2, lab3, lab4
 from raft import config
 
-PAGES = ("assignment.md", "kvraft.md")
+PAGES = ("assignment.md", "kvraft.md", "shardkv.md")
 
 
 def read_assignment(folder: Path = REPOSITORY) -> str:
@@ -47,20 +48,46 @@ class ClusterRequested(Exception):
     """Ends a lab test at its call of make_config."""
 
 
-def count_servers(test: Callable[..., None]) -> int:
+def requested_cluster(test: Callable[..., None]) -> dict[str, Any]:
+    """Return the arguments of a test's call of make_config."""
+
     def make_config(servers: int, **options: object) -> NoReturn:
-        raise ClusterRequested(servers)
+        raise ClusterRequested({"servers": servers, **options})
 
     with pytest.raises(ClusterRequested) as requested:
         test(make_config)
     return requested.value.args[0]
 
 
-@pytest.mark.parametrize("part", PARTS)
+@pytest.mark.parametrize("part", [part.name for part in (*lab2.LAB.parts, *lab3.LAB.parts)])
 def test_part_describes_each_of_its_tests_in_order(part: str) -> None:
     described = [(name, int(servers)) for name, servers, _ in rows_of(part)]
-    assert described == [(name, count_servers(test)) for name, test in lab_tests_of(part).items()]
+    assert described == [(name, requested_cluster(test)["servers"]) for name, test in lab_tests_of(part).items()]
     assert re.findall(r"^\*\*(\w+)\*\*", section_of(part), re.MULTILINE) == ["Build", "Read", "Limits", "Traps"]
+
+
+def test_part_4a_describes_each_of_its_tests_in_order() -> None:
+    assert re.findall(r"^\| `(Test\w+)` \|", section_of("4A"), re.MULTILINE) == list(lab_tests_of("4A"))
+
+
+def test_part_4b_describes_each_of_its_tests_with_its_limit_and_network() -> None:
+    rows = re.findall(r"^\| `(Test\w+)` \| (-?\d+) \| (.+) \|$", section_of("4B"), re.MULTILINE)
+    clusters = {name: requested_cluster(test) for name, test in lab_tests_of("4B").items()}
+    assert [(name, int(limit)) for name, limit, _ in rows] == [
+        (n, c.get("maxraftstate", -1)) for n, c in clusters.items()
+    ]
+    unreliable = [name for name, _, text in rows if "unreliable" in f"{name} {text}".lower()]
+    assert unreliable == [name for name, cluster in clusters.items() if cluster.get("unreliable")]
+    challenges = section_of("4B").partition("### The challenges")[2]
+    assert tuple(re.findall(r"`(Test\w+)`", challenges)) == lab4.SHARDED_LAB.optional_tests
+
+
+def test_limits_of_lab_4_match_the_code() -> None:
+    controller, groups = (" ".join(section_of(part).split()) for part in ("4A", "4B"))
+    assert f"must return within {service_config.PATIENCE:g} s" in controller
+    assert f"must return within {service_config.PATIENCE:g} s" in groups
+    limit = re.search(r"limit = (.*)", inspect.getsource(lab_tests_of("4B")["TestChallenge1Delete"]))[1]
+    assert f"may save {eval(limit):,} bytes" in groups
 
 
 def test_assignment_names_no_other_test() -> None:
@@ -112,3 +139,6 @@ def test_handout_describes_only_its_parts_also_after_an_update(tmp_path: Path) -
     check("--update", last="2B")
     check("--update", "--part", "3A", last="3A")
     assert "\n## Common mistakes\n" in read_assignment(tmp_path)  # it follows the section of part 3B
+    check("--update", "--part", "4A", last="4A")
+    check("--update", last="4A")
+    check("--update", "--part", "4B", last="4B")

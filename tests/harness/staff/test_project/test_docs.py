@@ -107,7 +107,7 @@ def test_links_between_pages_are_valid() -> None:
 
 
 def test_documented_files_exist() -> None:
-    for name in re.findall(r"`((?:lab\w+|raft|kvraft|tests)/[\w/.-]*)`", ALL):
+    for name in re.findall(r"`((?:lab\w+|raft|kvraft|shard\w+|tests)/[\w/.-]*)`", ALL):
         assert (REPOSITORY / name).exists(), name
 
 
@@ -154,9 +154,9 @@ def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
 def test_documented_numbers_match_the_code() -> None:
     assert f"--hunt` | for {options.DEFAULT_AMOUNT} s" in ALL
     assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
-    tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[23]?.py"))]
+    tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[234]?.py"))]
     assert f"{sum(map(len, tests[:4]))} fixed tests" in FLAT
-    assert re.findall(r"^\| [23][A-D] \|.*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
+    assert re.findall(r"^\| [234][A-D] \|.*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
         str(len(t)) for t in tests
     ]
 

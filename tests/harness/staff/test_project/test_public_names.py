@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.lab_files import STUDENT_PACKAGES
 from staff.tools.public_names import (
     LISTS,
     PUBLIC_MODULES,
@@ -111,7 +112,7 @@ def test_manual_names_the_same_public_modules() -> None:
     named = set(re.findall(r"`([\w.]+)`", table.partition("\n\n")[0]))
     for module in PUBLIC_MODULES:
         package, _, rest = module.partition(".")
-        assert package in ("raft", "kvraft") or module in named or rest in named, module
+        assert (package in STUDENT_PACKAGES and package in named) or module in named or rest in named, module
 
 
 @pytest.mark.release

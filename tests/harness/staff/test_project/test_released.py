@@ -322,12 +322,12 @@ def test_gallery_command_accepts_released_options(options: str) -> None:
     assert main(["gallery", "--only", "half_the_votes_are_enough", *options.split()]) == 0
 
 
-@pytest.mark.parametrize("command", ["ann.py --out grades -m 4A", "--gallery -m 4A"])
+@pytest.mark.parametrize("command", ["ann.py --out grades -m 9A", "--gallery -m 9A"])
 def test_commands_of_the_first_release_are_accepted(
     policy: str, capsys: pytest.CaptureFixture[str], command: str
 ) -> None:
     assert main(command.split()) == 2
-    assert capsys.readouterr().err.startswith("labgrade: -m '4A' selects no")
+    assert capsys.readouterr().err.startswith("labgrade: -m '9A' selects no")
 
 
 @pytest.mark.release

@@ -33,12 +33,15 @@ from typing import NamedTuple
 
 RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c"]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
-PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "labsim", "labwatch", "labrun", "labgrade")
+PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
 
 WHOLE_MODULES = """
     labgob labrpc labrpc.harness raft.api raft.config raft.persister raft.raft raft.skeleton kvraft.api kvraft.client
     kvraft.common kvraft.config kvraft.server kvraft.skeleton.client kvraft.skeleton.common kvraft.skeleton.server
-    kvraft.workload labsim labwatch labwatch.journal labrun.plugin labrun.record labrun.report labrun.scoring
+    kvraft.workload shardctrler.api shardctrler.client shardctrler.common shardctrler.config shardctrler.server
+    shardctrler.skeleton.client shardctrler.skeleton.common shardctrler.skeleton.server shardkv.api shardkv.client
+    shardkv.common shardkv.config shardkv.server shardkv.skeleton.client shardkv.skeleton.common shardkv.skeleton.server
+    shardkv.workload labsim labwatch labwatch.journal labrun.plugin labrun.record labrun.report labrun.scoring
     labrun.trials_table labgrade.autograder
 """.split()  # noqa: SIM905
 SINGLE_NAMES = {
