@@ -18,16 +18,17 @@ class Check:
 
     name: str
     options: tuple[str, ...]  # of pytest
-    weight: int = 0  # its share of a part's time
+    weight: int = 0  # its share of the time
     slowdown: float = 1.0  # a guess at the cost of a trial, in trials of TESTS
+    waits_for_tests: bool = False  # whether a test's first trial follows the one in TESTS, which shows its cost
     is_graded: bool = False  # for real threads: whether the policy's grader runs its trials there
 
 
 TESTS = Check("tests", ("--sim",), weight=3)
-STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
+STEPS = Check("steps", ("--sim", "--inspect"), weight=2, slowdown=5)
 HUNT = Check("hunt", (), weight=4)
-RACE = Check("race", ("--race",), weight=1, slowdown=4)
-ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4)
+RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
+ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
 
 ORDER = [check.name for check in (TESTS, STEPS, HUNT, RACE, ISOLATED, REAL)]
@@ -60,7 +61,7 @@ class Part:
     is_whole: bool = True  # whether all of the lab's tests of this part are selected; only then is it hunted
     has_rules: bool = True  # whether the lab has rules for --paper
     extended_rules: frozenset[str] = frozenset()
-    weight: int = 2  # its share of the time
+    weight: int = 2  # its share of the time after the first round
     inspected: frozenset[str] = frozenset()  # the lab's choice of tests for STEPS
 
     @property

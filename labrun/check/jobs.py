@@ -1,29 +1,21 @@
-"""Run a few trials, or a hunt, in a worker (labrun.worker): an ordinary run of pytest in a process of its own."""
+"""A job is a few trials, or a hunt: an ordinary session of pytest in a worker (labrun.worker)."""
 
 from __future__ import annotations
 
-import contextlib
-import os
 import signal
-import subprocess
-import sys
-import tempfile
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
-from labrpc.harness.wording import shown
-from labrun.check.checks import HUNT, Check, Part
+from labrun.check.checks import HUNT, REAL, Check, Part
+from labrun.check.workers import Workers
 from labrun.record import from_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OUTCOMES, Outcome, Skip, Task, decode_line, worker_arguments
 
-NICENESS = 15
-LAST_LINES = 8  # of the output of a process that has ended without a verdict
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")  # a crash, such as a segmentation fault, has other ones
 
@@ -36,8 +28,13 @@ class Job:
     check: Check
     trials: tuple[Key, ...]
     seconds: float  # that it should take
-    is_repetition: bool = False  # of a failure in an earlier version of the solution
+    is_repetition: bool = False  # of a finding in an earlier version of the solution
     is_retry: bool = False  # of trials whose process has ended too early
+    is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
+
+    @property
+    def is_real(self) -> bool:
+        return self.check.name == REAL.name
 
     @property
     def first_seed(self) -> int:
@@ -56,32 +53,32 @@ class Job:
 
 
 class EarlyEnd(NamedTuple):
-    """How a process has ended that had trials left."""
+    """How a job has ended that had trials left."""
 
     description: str
     crash: Outcome | None  # the failure of the running trial, unless there was none or the process was killed
 
 
-class Process:
-    """The process of a job. `arguments` are pytest's other ones, and `addresses` has each test's address by name."""
+class RunningJob:
+    """A job in a worker. `arguments` are pytest's other ones, and `addresses` has each test's address by name."""
 
-    def __init__(self, job: Job, arguments: Sequence[str], addresses: Mapping[str, str], *, can_wait: bool) -> None:
+    def __init__(self, job: Job, workers: Workers, arguments: Sequence[str], addresses: Mapping[str, str]) -> None:
         self.job = job
         self.waiting = list(job.trials)  # those without an outcome
         addresses = {} if job.check == HUNT else addresses
         self._trials = {Key(addresses.get(k.test, k.test), k.trial - job.first_seed): k for k in job.trials}
-        self._scratch = tempfile.TemporaryDirectory(prefix="raft-lab-", ignore_cleanup_errors=True)
-        self._folder = Path(self._scratch.name)
-        Task(list(self._trials)).write(self._folder)
+        self._workers = workers
+        self._worker = workers.take(is_real=job.is_real)
+        self._folder = self._worker.folder / f"job{self._worker.jobs}"
+        self._folder.mkdir()
+        Task(list(self._trials), hunts_one_round=job.is_first_hunt, shrinks=False).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""
         plugins = [*worker_arguments(self._folder), *(f"-pno:{name}" for name in UNWANTED_PLUGINS)]
-        command = [sys.executable, "-P", "-m", "pytest", *plugins, *arguments, *job.options]
-        with (self._folder / "output").open("wb") as output:
-            self._process = _start(command, self._folder, output.fileno(), can_wait=can_wait)
+        self._worker.begin([*plugins, *arguments, *job.options])
 
     def has_ended(self) -> bool:
-        return self._process.poll() is not None
+        return self._worker.status is not None
 
     def new_outcomes(self) -> list[Outcome | Skip]:
         """Return the outcomes since the last call, with the job's names and numbers for their trials."""
@@ -98,44 +95,20 @@ class Process:
         return msgspec.structs.replace(outcome, record=outcome.record.changed(test=key.test, trial=key.trial))
 
     def early_end(self) -> EarlyEnd:
-        """Describe the end of a process that has trials waiting."""
-        status = self._process.returncode
+        """Describe the end of a job that has trials waiting."""
+        status = self._worker.status or 0
         if killer := next((name for name in KILLING_SIGNALS if -status == getattr(signal, name, None)), None):
             return EarlyEnd(f"its process got {killer}; does the machine have enough memory?", None)
-        description = f"pytest ended with status {status}:\n{self._last_lines()}"
+        description = f"pytest ended with status {status}:\n{self._worker.last_lines()}"
         current = self._folder / CURRENT
         record = from_line(current.read_bytes()) if current.exists() else None
         if record is None or self._trials[record.key] not in self.waiting:
             return EarlyEnd(description, None)
         key, message = self._trials[record.key], f"{record.message} (exit status {status})"
         record = record.changed(test=key.test, trial=key.trial, message=message)
-        return EarlyEnd(description, Outcome(record, f"{message}\n{self._last_lines()}"))
-
-    def _last_lines(self) -> str:
-        lines = (self._folder / "output").read_text("utf-8", "replace").strip().splitlines()
-        return "\n".join(map(shown, lines[-LAST_LINES:]))
+        return EarlyEnd(description, Outcome(record, f"{message}\n{self._worker.last_lines()}"))
 
     def close(self) -> None:
-        """End the process, and remove its files. The processes of isolated servers end when they lose their judge."""
-        self._process.kill()
-        self._process.wait()
+        """End the job. If it still runs, its worker ends, too."""
         self._outcomes.close()
-        self._scratch.cleanup()
-
-
-def _start(command: list[str], folder: Path, output: int, *, can_wait: bool) -> subprocess.Popen[bytes]:
-    """Start a process that Ctrl-C does not reach, and that keeps its temporary files in `folder`.
-
-    If it `can_wait`, trials on real threads get the processor first.
-    """
-    environment = {name: value for name, value in os.environ.items() if name != "PYTEST_ADDOPTS"}
-    environment["TMPDIR"] = str(folder)  # Python prefers this name on all systems
-    streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
-    if sys.platform == "win32":
-        flags = subprocess.CREATE_NEW_PROCESS_GROUP | (subprocess.BELOW_NORMAL_PRIORITY_CLASS if can_wait else 0)
-        return subprocess.Popen(command, env=environment, creationflags=flags, **streams)
-    process = subprocess.Popen(command, env=environment, process_group=0, **streams)
-    if can_wait:
-        with contextlib.suppress(OSError):  # it may have ended
-            os.setpriority(os.PRIO_PROCESS, process.pid, os.nice(0) + NICENESS)
-    return process
+        self._workers.give_back(self._worker, is_sound=self.has_ended() and not self.waiting)

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, Check, Part
+from labrun.hunt.rounds import Tries
 from labrun.record import LAB_WARNING, Record, without_numbers
 from labrun.tally import Tally
 from labrun.trial_id import Key
+from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
 
 MAX_KEPT = 20  # kinds of warnings, and of unchecked rules
@@ -59,7 +62,9 @@ class Results:
     efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
     findings: list[Finding] = field(default_factory=list)  # the first one of each test in each check
     warnings: dict[str, Warned] = field(default_factory=dict)  # by their text without numbers
-    unchecked: list[str] = field(default_factory=list)  # rules, with the reasons
+    unchecked: dict[str, list[str]] = field(default_factory=dict)  # by part: rules, with the reasons
+    coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
+    polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
     to_repeat: list[Finding] = field(default_factory=list)  # findings in an earlier version
     inspected: list[Record] = field(default_factory=list)  # the first trial with each finding of --inspect
     to_inspect: list[Key] = field(default_factory=list)  # the tests and seeds of these trials in an earlier version
@@ -90,7 +95,18 @@ class Results:
         known = {finding.key for earlier in self.inspected for finding in earlier.findings}
         if any(finding.key not in known for finding in record.findings):
             self.inspected.append(record)
-        self.unchecked = list(dict.fromkeys([*self.unchecked, *record.unchecked]))[:MAX_KEPT]
+        self._add_limits(part, outcome)
+
+    def _add_limits(self, part: Part, outcome: Outcome) -> None:
+        """Note what a trial or a hunt could not check, and what has slowed it down."""
+        unchecked = [*self.unchecked.get(part.name, ()), *outcome.record.unchecked]
+        self.unchecked[part.name] = list(dict.fromkeys(unchecked))[:MAX_KEPT]
+        for situation, tries in outcome.coverage.items():
+            total = self.coverage.setdefault(part.name, {}).setdefault(situation, Tries())
+            total.count += tries.count
+            total.is_reached |= tries.is_reached
+        if outcome.polling and outcome.polling.speedup > (self.polling.speedup if self.polling else 0):
+            self.polling = outcome.polling
 
     def _add_warnings(self, part: Part, outcome: Outcome) -> None:
         record = outcome.record
@@ -104,6 +120,10 @@ class Results:
     def inspected_in(self, *parts: Part) -> list[Record]:
         """Return the trials of some parts that have findings of --inspect, in the order of the tests."""
         return [record for part in parts for test in part.tests for record in self.inspected if record.test == test]
+
+    def first_finding(self, parts: Iterable[Part]) -> Finding | None:
+        """Return the first finding in the first of these parts that has one."""
+        return next((finding for part in parts for finding in self.findings_in(part)), None) if self.findings else None
 
     def findings_in(self, part: Part) -> list[Finding]:
         """Return a part's findings: those of cheaper checks first, and then in the order of the tests."""

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
+from labrun.check.limits import Limits
 from labrun.check.results import Finding, Warned
 from labrun.check.runner import Runner
 from labrun.command_line import shell
+from labrun.command_line.options import DEFAULT_CHECK
 from labrun.items.identities import WITHOUT_FIXTURE
 from labrun.items.inspection_summary import distinct_findings, inspection_lines
 from labrun.items.last_screen import count_rows, first_rows, fit_failure
@@ -22,6 +25,7 @@ from labrun.trials_table import table
 MAX_NAMES = 3  # of tests in a sentence
 MAX_WARNINGS = 2  # that are shown
 MIN_FINDING = 9  # rows that a finding gets, however many notes there are
+LIMITS_TITLE = "lab: limits of this check"
 WAYS = {
     "tests": "in virtual time",
     "steps": "in virtual time",
@@ -46,7 +50,7 @@ class Screen:
     @property
     def finding(self) -> Finding | None:
         """The first finding in the first part that has one."""
-        return next((f for part in self.runner.parts for f in self.runner.results.findings_in(part)), None)
+        return self.runner.results.first_finding(self.runner.parts)
 
     @property
     def inspected(self) -> list[Record]:
@@ -73,24 +77,38 @@ class Screen:
         """Return the full list of the findings of --inspect, which stands above the title."""
         return wrap("\n".join(inspection_lines(self.inspected)), width) if self.inspected else []
 
+    @property
+    def _limits(self) -> Limits:
+        return Limits.of(self.runner.results, self.runner.parts)
+
+    def limit_lines(self, width: int) -> list[str]:
+        """Return the full list of the unchecked rules and unreached situations, which stands above the title."""
+        return [row for line in self._limits.details() for row in wrap(line, width)]
+
     def lines(self, width: int, height: int) -> list[str]:
         """Return the lines below the title. They take at most `height` rows, unless that is very little."""
         top = [*self._table(width), *wrap("\n".join(self._points()), width)] if self.policy else self._table(width)
         command = self._next_step()
-        room = height - count_rows([*top, *command], width)
+        limits = [row for line in self._limits.summary() for row in first_rows(wrap(line, width), width, 1)]
+        room = height - count_rows([*top, *limits, *command], width)
         notes = [row for note in self._notes(width) for row in wrap(note, width)]
         notes = first_rows(notes, width, max(room - (MIN_FINDING if self.finding else 0), 1))
         finding = self._finding(width, room - count_rows(notes, width))
-        return [*top, *finding, *notes, *command]
+        return [*top, *finding, *limits, *notes, *command]
 
-    def progress(self, part: Part, title: str) -> str:
-        """Say what has run in a part so far."""
-        if any(job.is_repetition for job in self.runner.planner.busy):
-            return f"what failed in {part.title} before your change"
-        cells = [f"{check.name} {self._cell(part, check)}" for check in self.runner.checks if self._trials(part, check)]
-        if wrong_steps := _distinct(self.inspected, "proved"):
-            cells.insert(0, counted(len(wrong_steps), "wrong step"))
-        return f"{title}: {', '.join(cells)}" if cells else title
+    def progress(self) -> str:
+        """Say what has run so far."""
+        runner = self.runner
+        if repeated := next((job for job in runner.planner.busy if job.is_repetition), None):
+            return f"what was found in {repeated.part.title} before your change"
+        numbers = {
+            "wrong step": len(_distinct(self.inspected, "proved")),
+            "warning": len(_distinct(self.inspected, "warning")) + len(self._selected_warnings()),
+        }
+        trials = {check.name: sum(self._trials(part, check) for part in runner.parts) for check in runner.checks}
+        cells = [counted(number, noun) for noun, number in numbers.items() if number]
+        cells += [f"{name} {number}" for name, number in trials.items() if number]
+        return ", ".join(cells) or "the first trials"
 
     # --- the table ---
 
@@ -176,7 +194,8 @@ class Screen:
         yield from self._inspection_note()
         yield from self._obstacles()
         yield from self._warnings(width)
-        yield from (f"paper: {reason}" for reason in results.unchecked)
+        if results.polling:
+            yield results.polling.message
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
         if runner.unjudged:
@@ -242,6 +261,12 @@ class Screen:
                 gaps.append(part.title if self._verdict(part) == "not run" else f"{part.title} {', '.join(missing)}")
         return gaps
 
+    def _next_check(self) -> list[str]:
+        """Return the option for a check that has the time for all remaining trials."""
+        minutes = math.ceil(self.runner.planner.seconds_for_first_round() / 60)
+        is_enough = 60 * minutes <= float(DEFAULT_CHECK) or self.runner.interruptions.has_happened
+        return ["--check"] if is_enough else ["--check", str(60 * minutes)]
+
     def _next_step(self) -> list[str]:
         """Return the verdict with the purpose of the next command, and this command."""
         again = ["pytest", *self.selection, *self.solution_options]
@@ -258,7 +283,7 @@ class Screen:
         if warned:
             return ["Nothing failed, but there is a warning. Next, see it again:", warned[0].repeat]
         if self._gaps() or self.runner.errors:
-            return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, "--check"])]
+            return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, *self._next_check()])]
         if self.obstacles:
             command = [*again, "--sim", "-ra"]
             return ["Nothing failed, but some tests were not checked. Next, run them as usual:", shell.join(command)]

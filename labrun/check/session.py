@@ -12,15 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.wording import listed
+from labrpc.harness.wording import joined, listed
 from labrun.check import results as saved_results
-from labrun.check.checks import HUNT, REAL, Part, checks_for
+from labrun.check.checks import HUNT, Part, checks_for
 from labrun.check.estimate import graded_tests, read_policy
 from labrun.check.interruptions import Interruptions
-from labrun.check.jobs import Job, Process
+from labrun.check.jobs import Job, RunningJob
 from labrun.check.results import Results
 from labrun.check.runner import Runner
-from labrun.check.screen import Screen
+from labrun.check.screen import LIMITS_TITLE, Screen
+from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import is_named, names_in_part
 from labrun.command_line.options import get_option
@@ -52,7 +53,8 @@ class CheckSession:
         self._cores = getattr(config.option, "numprocesses", None) or usable_cores()
         self._addresses: dict[str, str] = {}  # of the selected tests, by their names
         self._screen: Screen | None = None
-        self._shown = "", 0.0  # the title and the time of the last progress
+        self._workers = Workers(prefers_real_threads=self._policy is not None and self._policy.mode == "real")
+        self._shown_at = 0.0  # the time of the last progress
         config.option.dist, config.option.tx = "no", []
         if not self._selection and (HOME / MANIFEST).exists():
             config.option.markexpr = " or ".join(self._parts_of_handout())
@@ -108,7 +110,7 @@ class CheckSession:
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
         self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out)
         began = time.monotonic()
-        with interruptions.catching_signals():
+        with interruptions.catching_signals(), contextlib.closing(self._workers):
             try:
                 runner.run(s.check)
             finally:  # a closed terminal raises an error
@@ -146,7 +148,7 @@ class CheckSession:
         needed = needed_parts(self._contained_parts(), self._parts_of_handout())
         return next((part for part in later if part in needed), "")
 
-    def _start(self, job: Job) -> Process:
+    def _start(self, job: Job) -> RunningJob:
         config, s = self._config, get_settings(self._config)
         arguments = [*self._paths, "-q", "--tb=short", f"--rootdir={config.rootpath}", *_words("-c", config.inipath)]
         if job.check != HUNT:  # the job collects the same files, and then selects its trials
@@ -156,25 +158,23 @@ class CheckSession:
             arguments += ["-o", setting]
         if not hasattr(config, "cache"):
             arguments += ["-p", "no:cacheprovider"]
-        grades_real_threads = self._policy is not None and self._policy.mode == "real"
-        return Process(job, arguments, self._addresses, can_wait=grades_real_threads and job.check.name != REAL.name)
+        return RunningJob(job, self._workers, arguments, self._addresses)
 
     # --- output ---
 
-    def _progress(self, part: Part, title: str, seconds_left: float) -> None:
-        """Keep one line up to date in a terminal. In a pipe or a file, print a line for each title."""
+    def _progress(self, seconds_left: float) -> None:
+        """Keep one line up to date in a terminal. In a pipe or a file, print one line."""
         reporter, now = self._config.pluginmanager.getplugin("terminalreporter"), time.monotonic()
         if reporter is None or self._screen is None:
             return
-        shown_title, shown_at = self._shown
-        if not reporter.isatty and title != shown_title:
-            reporter.write_line(f"checking {title} ...")
+        if not reporter.isatty and not self._shown_at:
+            reporter.write_line(f"checking {joined(part.title for part in self._screen.runner.parts)} ...")
             reporter.flush()
-        elif reporter.isatty and now > shown_at + SECONDS_BETWEEN_LINES:
-            self._replace_line(f"checking {self._screen.progress(part, title)}; {seconds_left:.0f} s left")
+        elif reporter.isatty and now > self._shown_at + SECONDS_BETWEEN_LINES:
+            self._replace_line(f"checking, {seconds_left:.0f} s left: {self._screen.progress()}")
         else:
             return
-        self._shown = title, now
+        self._shown_at = now
 
     def _replace_line(self, line: str) -> None:
         reporter, width = self._config.pluginmanager.getplugin("terminalreporter"), terminal_width(self._config) - 1
@@ -199,6 +199,9 @@ class CheckSession:
         width = terminal_width(self._config)
         if lines := screen.inspection_lines(width):
             reporter.write_sep("=", INSPECTION_TITLE)
+            reporter.write_line("\n".join(lines))
+        if lines := screen.limit_lines(width):
+            reporter.write_sep("=", LIMITS_TITLE)
             reporter.write_line("\n".join(lines))
         reporter.write_sep("=", screen.title, **{"red" if screen.has_mistake else "green": True})
         height = shutil.get_terminal_size().lines - ROWS_AROUND

@@ -57,10 +57,12 @@ def parse_fields(text: str) -> tuple[str, ...]:
 
 
 class Amount(NamedTuple):
-    """How long a hunt lasts. One of the fields is None."""
+    """How long a hunt lasts. One of the first two fields is None."""
 
     seconds: float | None = None  # of real time
     scenarios: int | None = None
+    is_one_round: bool = False  # whether it ends earlier, as soon as it has tried each situation
+    shrinks: bool = True
 
     @property
     def word(self) -> str:

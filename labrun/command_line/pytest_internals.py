@@ -113,9 +113,13 @@ def stop_rewriting(config: pytest.Config, packages: Iterable[str]) -> None:
         hook._marked_for_rewrite_cache.clear()
 
 
+_rewritten: set[str] = set()  # a later session does not import these modules again
+
+
 def rewritten_files(config: pytest.Config) -> frozenset[str]:
-    """The paths of the modules whose asserts pytest has rewritten."""
-    return frozenset(map(str, getattr(config.pluginmanager.rewrite_hook, "_rewritten_names", {}).values()))
+    """The paths of the modules whose asserts pytest has rewritten, also in an earlier session of this process."""
+    _rewritten.update(map(str, getattr(config.pluginmanager.rewrite_hook, "_rewritten_names", {}).values()))
+    return frozenset(_rewritten)
 
 
 def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:

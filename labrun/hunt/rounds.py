@@ -40,6 +40,11 @@ class Rounds:
     def has_untried(self) -> bool:
         return any(not tries.count for tries in self.tries.values())
 
+    @property
+    def is_first_round_over(self) -> bool:
+        """Whether each pattern has reached its situation, or has had its first tries."""
+        return all(tries.is_reached or tries.count >= FIRST_TRIES for tries in self.tries.values())
+
     def draw(self) -> Scenario:
         """Return the next scenario."""
         if not self._due:

@@ -107,19 +107,24 @@ class Hunt:
     def run(self) -> Found | None:
         """Search until a scenario fails or the limit is reached. Ctrl-C ends shrinking, and keeps the result so far.
 
+        If `try_scenario` has found a failure already, the hunt only shrinks it.
         Raises SolutionError or labsim.Unsupported if no scenario can run.
         """
         try:
-            while self.left > 0 and not self.found:
+            while not (self.found or self._is_over()):
                 self.try_next()
-            if self.found:
+            if self.found and self.found.number:
                 self._show_harm(self.found)
-            if found := self.found or self.warned:
+            if self.amount.shrinks and (found := self.found or self.warned):
                 self._shrink(found)
         except KeyboardInterrupt:
             if not self.found:
                 raise
         return self.found
+
+    def _is_over(self) -> bool:
+        is_round_over = self._patterns.is_first_round_over and self._boundaries.is_first_round_over
+        return self.left <= 0 or (self.amount.is_one_round and is_round_over and self.scenarios > 0)
 
     def try_scenario(self, scenario: Scenario, seed: int, number: int = 0) -> Found | None:
         """Run a scenario. `number` is 0 for one that failed in an earlier hunt."""

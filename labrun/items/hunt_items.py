@@ -2,7 +2,7 @@
 
 Worker k uses the seed of trial k. A failure has a Record like that of any lab test. Its report shows the scenario as a
 lab test for a file of its own. pytest's cache keeps the scenario, and the next hunt with the same options starts with
-it.
+it. --check leaves shrinking to this next hunt.
 """
 
 from __future__ import annotations
@@ -53,12 +53,11 @@ class HuntFailure(Exception):
     def __init__(self, found: Found, stack: Sequence[str] = ()) -> None:
         where = "in the scenario that failed in the last hunt"
         if found.number:
-            where = (
-                f"in scenario {found.number}, after {found.cpu:.1f} s of processor time; "
-                f"shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
-            )
-            if found.is_out_of_time:
-                where += ", until the time for shrinking was over"
+            where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
+        if found.runs or found.is_out_of_time:
+            where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
+        if found.is_out_of_time:
+            where += ", until the time for shrinking was over"
         if found.origin:
             where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
         raised = "".join(f"\n  {line}" for line in stack)
@@ -216,7 +215,7 @@ class HuntRunner(ItemRunner):
             found = self.hunt.try_scenario(scenario, saved["seed"])
             self.print_line(f"  the scenario that failed in the last hunt {'fails again' if found else 'passes now'}")
             if found:
-                return found
+                return found if saved.get("is_shrunk", True) else self.hunt.run()
             cache.set(key, None)  # not at the end of the hunt, when another process may have saved a new scenario
         return None
 
@@ -225,7 +224,7 @@ class HuntRunner(ItemRunner):
         if cache:
             scenario = found.outcome.scenario
             saved = {"servers": scenario.servers, "steps": scenario.steps, "seed": found.outcome.seed}
-            cache.set(self._cache_keys[0], saved)
+            cache.set(self._cache_keys[0], saved | {"is_shrunk": self.hunt.amount.shrinks})
 
     def _progress(self, hunt: Hunt) -> None:
         now = time.monotonic()

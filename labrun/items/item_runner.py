@@ -44,6 +44,7 @@ from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_trial import no_output
+from labrun.watchers.polling import Polling, find_polling
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 from labsim.scheduler.thread_exit import untraced
@@ -73,6 +74,7 @@ class ItemRunner(ABC):
         self.remarks: list[str] = []
         self.findings: tuple[WordedFinding, ...] = ()  # of --inspect
         self.uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
+        self.polling: Polling | None = None  # of --inspect
         self.which_half = ""  # the result of --which-half
 
     @abstractmethod
@@ -277,6 +279,10 @@ class LabTestRunner(ItemRunner):
 
             self._cancel_timeout()
             self.findings, self.uninspected = inspect_trial(self.execution, self._lab_test(), error)
+            if wake_ups := self.execution.findings.wake_ups:
+                self.polling = find_polling(wake_ups, self.execution.solutions.owns, self.execution.source())
+            if self.polling:
+                self.print_line(f"  {self.polling.message}")
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
         """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""

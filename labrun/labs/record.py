@@ -42,7 +42,7 @@ class Part:
     name: str
     subject: str
     file: str  # with its tests, in Lab.tests
-    weight: int = 2  # its share of the time of --check
+    weight: int = 2  # its share of the time in which --check repeats trials
     saves_state: bool = False  # whether servers must save their state before they answer
     current_names: tuple[str, ...] = ()  # of the parts with this subject on MIT's current pages (6.5840)
 

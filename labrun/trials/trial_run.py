@@ -31,6 +31,7 @@ from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
     from labsim.race.report import Race
+    from labsim.scheduler.wait_sampler import WakeUps
     from labwatch.state.recording import Recording
 
 __tracebackhide__ = True
@@ -62,6 +63,7 @@ class Findings:
     self_deadlocks: Sequence[Any] = ()  # of labrpc.harness.threads or labsim.errors
     locked_call: CallSite | None = None  # only found while the journal is kept
     busy_loop: BusyLoop | None = None
+    wake_ups: WakeUps | None = None  # only counted with a recording
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
     overload: str = ""  # why a busy machine has spoilt the trial (labrun.trials.busy_machine)
 

@@ -54,6 +54,7 @@ from labrun.watchers.refused_calls import exit_refused, replaced
 from labsim import Endless, Patience, Stuck, World
 from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program
+from labsim.scheduler.wait_sampler import WaitSampler
 from labsim.trace import Event, compare
 from labwatch import Journal
 
@@ -212,6 +213,8 @@ class VirtualTrial(WorldTrial):
         finally:
             self.events, self._length = world.trace or [], Length(world.now(), world.events)
             self.findings.locked_call = calls.found
+            if isinstance(world.scheduler, WaitSampler):
+                self.findings.wake_ups = world.scheduler.wake_ups
             self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:
                 from labsim.race.report import group_by_line  # as late as the detector itself

@@ -76,6 +76,7 @@ class WorldTrial(TrialRun):
         if self.is_repeatable:
             self.recording = again.recording
             self.findings.locked_call = again.findings.locked_call
+            self.findings.wake_ups = again.findings.wake_ups
             self.journal, self.rules = again.journal, again.rules  # both, as the rules refer to events by their numbers
         elif self.journal is None:
             self.journal_error = (

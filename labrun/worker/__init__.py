@@ -2,4 +2,5 @@
 
 exchange  the files in the worker's folder
 plugin    the pytest plugin in the worker's process
+serve     the program of a worker of --check, which runs one session of pytest after another
 """

@@ -14,8 +14,10 @@ from typing import Any
 
 import msgspec
 
+from labrun.hunt.rounds import Tries
 from labrun.record import Record
 from labrun.trial_id import Key, TrialId
+from labrun.watchers.polling import Polling
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
 OPTION = "--lab-job"
@@ -28,6 +30,8 @@ class Task:
     todo: list[Key]  # in the order in which they run
     called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
+    hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
+    shrinks: bool = True  # if not, the next hunt shrinks the scenario that fails
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))
@@ -49,6 +53,8 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     text: str = ""  # the whole message of a failure
     warnings: tuple[str, ...] = ()  # that are not in the record
     scenarios: int = 0  # of a hunt
+    coverage: dict[str, Tries] = {}  # of a hunt, by situation
+    polling: Polling | None = None  # in an inspected trial
 
     @property
     def key(self) -> Key:

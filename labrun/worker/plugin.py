@@ -18,7 +18,7 @@ from labrun.command_line.settings import get_settings, report_folder
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
-from labrun.record import message_of, to_line
+from labrun.record import Record, message_of, to_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, Listing, Outcome, Skip, Task
 
@@ -83,6 +83,8 @@ class _Worker:
             only.setdefault(test, []).append(trial)
         s = get_settings(config)
         s.seeds = Seeds(s.seeds.first, only)
+        if s.hunt:
+            s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round, shrinks=self._task.shrinks)
         if self._task.called:
             name_solution(config, self._task.called)
 
@@ -147,7 +149,12 @@ class _Worker:
         elif report.when == "teardown" and call.excinfo and self._has_passed():
             self._ending = Skip(key, f"has an error in its teardown: {message_of(call.excinfo.value)}")
         elif hasattr(report, "lab"):
-            hunt = getattr(item.stash.get(RUNNER, None), "hunt", None)
-            text = getattr(report, "lab_message", "")
-            self._ending = Outcome(report.lab.changed(test=key.test), text, scenarios=hunt.scenarios if hunt else 0)
+            self._ending = _outcome_of(report.lab.changed(test=key.test), getattr(report, "lab_message", ""), item)
         return report
+
+
+def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
+    runner = item.stash.get(RUNNER, None)
+    if hunt := getattr(runner, "hunt", None):
+        return Outcome(record, text, scenarios=hunt.scenarios, coverage=hunt.coverage)
+    return Outcome(record, text, polling=runner.polling if runner else None)

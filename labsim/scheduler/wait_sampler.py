@@ -1,16 +1,19 @@
 """A scheduler that regularly shows an observer which threads wait, since when, and for which thread.
 
 It samples only while no thread can run, so the observer never sees a thread in the middle of its work. It makes the
-same choices as the plain Scheduler, which stays free of this bookkeeping.
+same choices as the plain Scheduler, which stays free of this bookkeeping. It also counts the wake-ups.
 """
 
 from __future__ import annotations
 
 import math
+import sys
+from collections import Counter
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
 
+from labsim.code_origin import is_library
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.primitives import Lock, ThreadHandle
 from labsim.scheduler.simulated_thread import SimThread, Waitable
@@ -19,6 +22,28 @@ from labsim.scheduler.thread_dump import ThreadState, thread_states
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
 PERIOD = SECOND // 20  # between two samples
+SHORT_WAIT = SECOND // 100  # a loop with a shorter sleep or timeout wakes more often than it needs to
+
+
+class ShortWait(NamedTuple):
+    """A line of the program that has slept, or waited in vain, for `timeout` ns."""
+
+    file: str
+    line: int
+    function: str
+    timeout: int
+
+    @property
+    def place(self) -> tuple[str, int, str]:
+        return self.file, self.line, self.function
+
+
+@dataclass
+class WakeUps:
+    """How often threads have continued after a wait."""
+
+    total: int = 0
+    short: Counter[ShortWait] = field(default_factory=Counter)
 
 
 @dataclass(eq=False, slots=True)
@@ -56,10 +81,11 @@ The time is infinite in a deadlock. The receiver must not call the scheduler, an
 class WaitSampler(Scheduler):
     """Calls `on_waits` once in each PERIOD. The other arguments are those of Scheduler."""
 
-    __slots__ = ("_blocked", "_current_state", "_next_sample", "_on_waits")
+    __slots__ = ("_blocked", "_current_state", "_next_sample", "_on_waits", "wake_ups")
 
     def __init__(self, on_waits: OnWaits, seed: str, **options: Any) -> None:
         super().__init__(seed, **options)
+        self.wake_ups = WakeUps()
         self._on_waits = on_waits
         self._blocked: dict[int, Blocked] = {}
         self._next_sample = PERIOD
@@ -75,9 +101,20 @@ class WaitSampler(Scheduler):
         me = self.current
         self._blocked[me.number] = Blocked(me, self.now() / SECOND, timeout is not None, self)
         try:
-            return super().block(on, timeout)
+            is_woken = super().block(on, timeout)
         finally:
             self._blocked.pop(me.number, None)
+        self.wake_ups.total += 1
+        if timeout is not None and timeout < SHORT_WAIT and not is_woken:
+            self._count_short_wait(timeout)
+        return is_woken
+
+    def _count_short_wait(self, timeout: int) -> None:
+        frame = sys._getframe(1)
+        while frame.f_back is not None and is_library(frame.f_code.co_filename):
+            frame = frame.f_back
+        code = frame.f_code
+        self.wake_ups.short[ShortWait(code.co_filename, frame.f_lineno, code.co_qualname, timeout)] += 1
 
     def _wait_for_timer(self) -> None:
         deadline = self._next_deadline()

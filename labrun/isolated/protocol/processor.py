@@ -11,6 +11,7 @@ import random
 from collections.abc import Iterator
 from pathlib import Path
 
+WORKER_NUMBER = "RAFT_LAB_WORKER"  # the environment variable that numbers the workers of --check
 _ANY_CORE = -1
 _CORE_FIELD = 36  # position of the current core in /proc/self/stat, from 0 for the field after the process name
 
@@ -32,11 +33,11 @@ def one_core() -> Iterator[int]:
 
 
 def _choose(allowed: list[int]) -> int:
-    """Choose the current core. Workers of pytest-xdist choose different cores, as long as there are enough."""
-    worker = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
+    """Choose the current core. Workers of --check or xdist choose different cores, as long as there are enough."""
+    worker = os.environ.get(WORKER_NUMBER) or os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
     if worker.isdigit():
         # All workers of a run draw the same `first`, and another run usually draws a different one.
-        first = random.Random(os.environ.get("PYTEST_XDIST_TESTRUNUID")).randrange(len(allowed))
+        first = random.Random(os.environ.get("PYTEST_XDIST_TESTRUNUID", os.getppid())).randrange(len(allowed))
         return allowed[(first + int(worker)) % len(allowed)]
     return int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[_CORE_FIELD])
 

@@ -11,16 +11,18 @@ import pytest
 
 from labrun.check import results as saved_results
 from labrun.check import runner as runner_module
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, STEPS, TESTS, Part, checks_for
+from labrun.check.checks import HUNT, ISOLATED, RACE, STEPS, TESTS, Part, checks_for
 from labrun.check.estimate import estimate, graded_tests
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import EarlyEnd, Job
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
+from labrun.hunt.rounds import Tries
 from labrun.record import Record, WordedFinding
 from labrun.scoring import Policy, Scoring
 from labrun.trial_id import Key
+from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome, Skip
 
 EXTENDED = frozenset({"applies again", "constant election timeout"})
@@ -29,6 +31,8 @@ PARTS = [
     Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=w, inspected=SHORT)
     for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
 ]
+VIRTUAL = (TESTS, STEPS, HUNT, RACE, ISOLATED)
+HUNT_ROUND = 6  # s in which a hunt tries each situation
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
 POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
 
@@ -51,6 +55,7 @@ class Machine:
     results: Results = field(default_factory=lambda: Results("version", first_seed=1))
     policy: Policy | None = None
     can_isolate: bool = True
+    details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
     ctrl_c_at: float = float("inf")
     meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
     interruptions: Interruptions = field(default_factory=Interruptions)
@@ -100,9 +105,11 @@ class FakeProcess:
             if fields is None:
                 self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
             else:
-                record = record_of(*key, **({"elapsed": job.seconds} if job.check == HUNT else {}) | fields)
+                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt else job.seconds
+                record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
                 self.end += record.elapsed
-                self.outcomes.append((self.end, Outcome(record, scenarios=50 if job.check == HUNT else 0)))
+                outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
+                self.outcomes.append((self.end, outcome))
 
     def kill(self) -> None:
         self.is_killed, self.outcomes = True, []
@@ -144,20 +151,61 @@ def test_correct_solution_gets_every_check_in_every_part_within_the_time() -> No
     assert text.count("nothing found") == 3
     assert text.endswith("Next, write part 2D:\npytest -m 2D --raft my.py --sim")
     assert len(set(machine.trials())) == len(machine.trials())
-    assert [(check, test) for check, test, _ in machine.trials()[:4]] == [
-        ("steps", test) for test in ("TestY2A", "TestX2B", "TestY2B", "TestX2C")
-    ]
-    virtual = [job for job in machine.jobs[4:] if job.check != REAL]
-    assert [job.part.name for job in virtual] == sorted(job.part.name for job in virtual)
-    assert list(dict.fromkeys(job.check.name for job in virtual)) == ["tests", "hunt", "race", "isolated", "steps"]
+
+
+def test_each_check_runs_on_each_test_before_any_trial_is_repeated() -> None:
+    machine = Machine()
+    machine.check()
+    virtual = [(check, test) for check, test, _ in machine.trials() if check != "real"]
+    once = {(check.name, test) for part in PARTS for check in VIRTUAL for test in part.tests_of(check)}
+    assert sorted(virtual[: len(once)]) == sorted(once)
+
+
+def test_no_core_is_idle() -> None:
+    busy: list[int] = []
+    Machine(meanwhile=lambda machine: busy.append(sum(not each.job.is_real for each in machine.open))).check()
+    assert set(busy[: 4 * 118]) == {2}
+
+
+def test_checks_share_the_remaining_time_by_their_weights_and_tests_share_it_equally() -> None:
+    machine = Machine(lambda check, test, seed: {"elapsed": 2} if "Z" in test else {})
+    machine.check(1000)
+    used = {check: sum(e.seconds for e in machine.results.efforts[check.name].values()) for check in VIRTUAL}
+    for check in VIRTUAL:
+        assert used[check] / check.weight == pytest.approx(used[HUNT] / HUNT.weight, rel=0.1)
+    short, long = (machine.results.trials(TESTS, test) for test in ("TestX2C", "TestZ2C"))
+    assert short == pytest.approx(4 * long, rel=0.1)
+
+
+def costs_of(seconds: dict[str, float]) -> Verdict:
+    """Let the trials of some tests take these seconds in TESTS, and longer in the slower checks."""
+    slowdowns = {check.name: check.slowdown for check in VIRTUAL}
+    return lambda check, test, seed: {"elapsed": seconds[test] * slowdowns.get(check, 0)} if test in seconds else {}
+
+
+def test_long_trials_begin_early_if_they_would_not_fit_as_the_last_ones() -> None:
+    machine = Machine(costs_of({"TestZ2C": 75 / RACE.slowdown}))
+    assert "Done" in text_of(machine.check())
+
+
+def test_short_trials_come_first_if_not_all_can_fit() -> None:
+    machine = Machine(costs_of({f"TestZ{part.name}": 18 for part in PARTS}))
+    assert "did not fit" in text_of(machine.check())
+    assert all(machine.results.trials(check, test) for check in (RACE, ISOLATED) for test in POINTS if "Z" not in test)
+
+
+def test_next_command_has_the_time_for_the_remaining_trials() -> None:
+    first = Machine(costs_of({"TestZ2C": 50}))
+    seconds = text_of(first.check()).rpartition(" ")[2]
+    assert "Done" in text_of(Machine(first.verdict, first.results).check(float(seconds)))
 
 
 def test_trial_that_cannot_end_in_time_is_not_started_and_is_named() -> None:
-    machine = Machine(lambda check, test, seed: {"elapsed": 30} if test == "TestZ2C" else {})
+    machine = Machine(lambda check, test, seed: {"elapsed": 40} if test == "TestZ2C" else {})
     text = text_of(machine.check())
     assert ("race", "TestZ2C", 1) not in machine.trials()
     assert "did not fit into the time: 2C race (1 test), isolated (1 test)" in text
-    assert text.endswith("pytest --raft my.py --check")
+    assert "Next, run the remaining checks:\npytest --raft my.py --check " in text
 
 
 def test_trial_that_never_ends_is_stopped() -> None:
@@ -267,10 +315,13 @@ def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -
 
 
 @pytest.mark.parametrize(("check", "test"), [("tests", "TestY2B"), ("race", "TestY2B"), ("hunt", "TestHunt2B")])
-def test_first_failing_part_is_the_last_one(check: str, test: str) -> None:
+def test_failure_ends_the_check_when_the_earlier_parts_have_had_each_check(check: str, test: str) -> None:
     machine = Machine(fails(check, test))
     lines = machine.check().lines(80, 21)
-    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "not run"]
+    assert [line.split("  ")[-1] for line in lines[1:4]] in (
+        ["nothing found", "FAILED", "not run"],
+        ["nothing found", "FAILED", "nothing yet"],
+    )
     assert lines[-1].startswith(f"pytest {test} ")
     assert machine.now < 45
     assert machine.open == []
@@ -281,6 +332,12 @@ def test_earlier_test_is_the_finding_even_if_a_later_one_fails_sooner() -> None:
     finding = Machine(lambda check, test, seed: times.get(test, {})).check().finding
     assert finding is not None
     assert finding.record.test == "TestX2A"
+
+
+def test_failure_of_a_hunt_does_not_wait_for_long_tests() -> None:
+    machine = Machine(lambda *trial: {"elapsed": 50} if "TestZ2A" in trial else fails("hunt", "TestHunt2A")(*trial))
+    assert "first finding: a scenario of the hunt in 2A" in text_of(machine.check())
+    assert machine.results.trials(TESTS, "TestZ2A") == 0
 
 
 def test_busy_machine_is_no_finding() -> None:
@@ -301,7 +358,7 @@ def test_warnings_and_unchecked_rules_are_shown_once() -> None:
     found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("not checked: votes",)}  # noqa: E731
     screen = Machine(found).check(20)
     assert screen.finding is None
-    assert (text_of(screen).count("warning: server 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
+    assert (text_of(screen).count("warning: server 1 is odd"), text_of(screen).count("(see above): votes")) == (1, 1)
     assert "server 2" not in text_of(screen)
 
 
@@ -316,7 +373,9 @@ def test_long_finding_fits_on_one_screen() -> None:
     lines = Machine(fails("", "TestX2B", **long), policy=POLICY).check().lines(80, 21)
     assert len(lines) <= 21
     assert max(map(len, lines)) <= 80
-    assert sum("a fact" in line for line in lines) == 6
+    assert sum("a fact" in line for line in lines) == 3
+    assert "  (3 of 6 facts are only in the full report)" in lines
+    assert any(line.startswith("cause cause") for line in lines)
 
 
 LEAKS = {
@@ -335,6 +394,38 @@ def test_leaks_share_one_row_after_the_other_warnings() -> None:
 def test_warnings_beside_a_failure_share_one_row() -> None:
     lines = Machine(lambda check, *_: {"cause": "lab"} if check == "race" else LEAKS).check().lines(80, 21)
     assert [line for line in lines if "warning" in line or "thread" in line] == ["4 warnings, such as: an election"]
+
+
+# --- the limits of a verdict ---
+
+UNCHECKED = ("not checked: votes, because of a name", "not checked: logs, because of a field")
+
+
+def coverage_of(job: Job) -> dict[str, Any]:
+    """Only a part's first hunt reaches the situation "early", and none reaches "rare" or tries "late"."""
+    tries = {"early": Tries(1, job.is_first_hunt), "rare": Tries(3), "late": Tries()}
+    return {"coverage": tries} if job.check == HUNT and job.part.name == "2A" else {}
+
+
+@pytest.mark.parametrize("failure", [{}, {"cause": "lab", "message": "word " * 400}], ids=["pass", "failure"])
+def test_unchecked_rules_and_unreached_situations_get_one_line_each(failure: dict[str, Any]) -> None:
+    machine = Machine(lambda *trial: failure if trial[:2] == ("race", "TestZ2C") else {"unchecked": UNCHECKED} | LEAKS)
+    machine.details = coverage_of
+    screen = machine.check()
+    lines = screen.lines(80, 21)
+    assert len(lines) <= 21
+    assert "not checked (see above): votes; logs" in lines
+    assert "1 situation never reached, 1 not tried (see above): rare" in lines
+    tries = 3 * sum(bool(coverage_of(job)) for job in machine.jobs)
+    assert screen.limit_lines(80) == [*UNCHECKED, f"never reached in {tries} scenarios of 2A: rare"]
+
+
+def test_limits_and_polling_are_kept_for_the_next_check() -> None:
+    polls = {"TestY2A": Polling(3, "three times"), "TestX2C": Polling(2, "twice")}
+    first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
+    first.check()
+    text = text_of(Machine(results=reloaded(first.results, "version")).check())
+    assert "never reached, 1 not tried (see above): rare\nthree times\nDone" in text
 
 
 # --- wrong steps ---
@@ -472,7 +563,7 @@ def test_damaged_cache_is_ignored() -> None:
 
 
 def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
-    text = text_of(Machine(fails("isolated", "TestX2B"), policy=POLICY).check())
+    text = text_of(Machine(fails("", "TestX2B"), policy=POLICY).check())
     assert "estimate: 50 of 90 points" in text
     assert "not run yet, and worth 30 more points: 2C\n" in text
     assert "cost no points" not in text

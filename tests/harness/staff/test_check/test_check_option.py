@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -16,9 +17,10 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
-from labrun.check.checks import HUNT, Part
-from labrun.check.jobs import Job, Process
+from labrun.check.checks import HUNT, RACE, TESTS, Part
+from labrun.check.jobs import Job, RunningJob
 from labrun.check.session import needed_parts
+from labrun.check.workers import Workers
 from labrun.trial_id import Key
 
 BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
@@ -77,26 +79,58 @@ def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) 
     result.stdout.fnmatch_lines(["*first finding: TestOdd2A*", message, "pytest -m 2A -k TestOdd2A *"])
 
 
-def ended(job: Job, *arguments: str) -> Process:
-    process = Process(job, ["-p", "no:cacheprovider", *arguments], {}, can_wait=False)
-    while not process.has_ended():
+@pytest.fixture
+def workers(lab: Lab) -> Iterator[Workers]:
+    """Workers that run in the folder of `lab`, and keep their cache there."""
+    with closing(Workers()) as workers:
+        yield workers
+
+
+def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
+    running = RunningJob(job, workers, arguments, {})
+    while not running.has_ended():
         time.sleep(0.01)
-    return process
+    return running
 
 
 @pytest.mark.release
-def test_job_of_a_hunt_counts_its_scenarios() -> None:
-    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 0.0, is_repetition=True)
-    with closing(ended(job)) as process:
-        (outcome,) = process.new_outcomes()
-        assert (outcome.record.seed, outcome.record.passed, outcome.scenarios, process.waiting) == (7, True, 1, [])
+def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> None:
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
+    with closing(ended(job, workers)) as running:
+        (outcome,) = running.new_outcomes()
+        assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
+        assert all(tries.count for tries in outcome.coverage.values())
+        assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
 
 
 @pytest.mark.release
-def test_job_that_cannot_start_says_why() -> None:
-    with closing(ended(Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0), "--raft=missing.py")) as process:
-        assert (process.new_outcomes(), process.early_end().crash) == ([], None)
-        assert "missing.py" in process.early_end().description
+def test_job_that_cannot_start_says_why(workers: Workers) -> None:
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0)
+    with closing(ended(job, workers, "--raft=missing.py")) as running:
+        assert (running.new_outcomes(), running.early_end().crash) == ([], None)
+        assert "missing.py" in running.early_end().description
+
+
+@pytest.mark.release
+def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert(workers: Workers) -> None:
+    body = "    make_config(1).end()\n    assert os.getpid() == 0\n"
+    Path("test_pid.py").write_text(f"{MARKED}def TestPid2A(make_config):\n{body}")
+    messages = []
+    for check in (TESTS, RACE):
+        job = Job(Part("2A", ("TestPid2A",)), check, (Key("TestPid2A", 1),), 1.0)
+        with closing(ended(job, workers, "test_pid.py")) as running:
+            messages += [outcome.record.message for outcome in running.new_outcomes()]
+    assert messages == [messages[0]] * 2
+    assert re.search(r"assert \d+ == 0", messages[0])
+
+
+@pytest.mark.release
+def test_scenario_that_a_job_has_found_is_shrunk_by_the_next_hunt(lab: Lab, workers: Workers) -> None:
+    options = f"--raft={BROKEN}/forgets_vote.py", "-o", f"cache_dir={Path('cache').absolute()}"
+    with closing(ended(Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 1),), 900.0), workers, *options)) as running:
+        (outcome,) = running.new_outcomes()
+    assert (outcome.record.passed, "shrunk" in outcome.text) == (False, False)
+    lab.run("-m2A", "--hunt=1x", *options).stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
 
 
 # The trial says where it runs, and then waits for its end.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -20,6 +21,15 @@ FORGETS_VOTE = """
         super().AppendEntries(args, reply)
         with self.mu:
             self.votedFor = None  # the mistake
+"""
+POLLS = """
+    def __init__(self, *args):
+        import threading, time
+        super().__init__(*args)
+        def poll():
+            while not self.killed():
+                {wait}
+        threading.Thread(target=poll, daemon=True).start()
 """
 ELECTION = "-m", "2A", "-k", "TestInitialElection2A", "--seed=1"
 
@@ -43,6 +53,22 @@ def test_correct_raft_has_no_finding(lab: Lab) -> None:
     result = lab.run(*ELECTION, "--inspect")
     assert "no wrong step and no warning" in result.outlines
     assert "not checked" not in result.stdout.str()
+
+
+@pytest.mark.parametrize(
+    ("wait", "is_named"),
+    [("time.sleep(0.001)", True), ("threading.Event().wait(0.001)", True), ("time.sleep(0.01)", False)],
+)
+def test_loop_that_polls_too_often_is_named_with_the_gain_of_a_longer_sleep(
+    lab: Lab, wait: str, is_named: bool
+) -> None:
+    raft = lab.variant(POLLS.format(wait=wait), "mine.py")
+    source = "def TestIdle2A(make_config):\n    with make_config(1) as cfg:\n        cfg.checkOneLeader()\n"
+    result = lab.run_quick("--raft=mine.py", "--inspect", "--seed=1", source=source)
+    result.assert_outcomes(passed=1)
+    number = next(n for n, line in enumerate(raft.read_text().splitlines(), 1) if wait in line)
+    said = rf"polling uses most of the time: mine.py:{number}, in \S+poll, sleeps for 1 ms. With 10 ms .* \d+ times as fast"
+    assert bool(re.search(said, " ".join(result.stdout.str().split()))) == is_named
 
 
 @pytest.mark.parametrize(("option", "runs"), [("--sim", 1), ("--inspect", 2)])

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from random import Random
 
@@ -48,6 +48,7 @@ class Measurement:
     seconds: float  # of processor time
     ending: str  # "failure in CHECK", "wrong step", "warning" or "cap"
     screen: str
+    by_check: dict[str, float] = field(default_factory=dict)  # s in trials that have ended; 3e1d70c has none
 
     @property
     def time_to_report(self) -> float:

@@ -101,7 +101,10 @@ class CheckClock:
             return
         findings = self._runner.results.findings
         ending = self._ending or (f"failure in {findings[0].check}" if findings else "cap")
-        self._result.write_text(json.dumps({"seconds": round(self._measure(), 1), "ending": ending}))
+        efforts = getattr(self._runner.results, "efforts", {})
+        by_check = {check: round(sum(e.seconds for e in tests.values()), 1) for check, tests in efforts.items()}
+        result = {"seconds": round(self._measure(), 1), "ending": ending, "by_check": by_check}
+        self._result.write_text(json.dumps(result))
 
 
 class WorkerClock:
