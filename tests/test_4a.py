@@ -159,6 +159,7 @@ def TestMinimalAgain(make_config):
         old_owners = [old for old, new in zip(joined.Shards, left.Shards, strict=True) if old != new]
         if len(old_owners) > 4 or any(gid != 1 for gid in old_owners):
             cfg.reject("non-minimal transfer after Leave()s", joined, left)
+        cfg.check_groups(ck, [2, 3])  # or a controller that does nothing would pass
         cfg.end()
 
 

@@ -106,6 +106,8 @@ def test_isolated_servers_pass(test: str) -> None:
 def test_skeleton_of_the_controller_fails_at_once() -> None:
     with pytest.raises(AssertionError, match=r"^wanted 1 groups, got 0: Query returned Config\(Num=0"):
         run("TestBasic", shardctrler="shardctrler/skeleton")
+    with pytest.raises(AssertionError, match="^wanted 2 groups, got 0"):
+        run("TestMinimalAgain", shardctrler="shardctrler/skeleton")
 
 
 @pytest.mark.parametrize(
