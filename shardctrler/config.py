@@ -25,6 +25,7 @@ from kvraft._harness.service_config import ServiceConfig
 from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
+from shardctrler._harness.random_clients import RandomChanges
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 
@@ -65,6 +66,14 @@ class Config(ServiceConfig):
         instance = self._new_client()
         clerk = self._make_clerk("controller clerk", instance, list(self._shuffled_ends(instance, to).values()))
         return ControllerClient(self, clerk, -1 - instance.number, self._trial.controller_history)
+
+    def start_clients(self, count: int) -> None:
+        """Start clients that make random changes and Queries until `finish_clients` is called. For --hunt."""
+        self._random_changes = RandomChanges(self, count, lambda: self.makeClient(self.All()))
+
+    def finish_clients(self) -> None:
+        """Stop the clients, and check the invariants of their history. All servers must be up and connected."""
+        self._random_changes.finish(self)
 
     def _result_line(self, figures: Figures) -> str:
         return PASSED

@@ -36,6 +36,7 @@ from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv._harness.hangs import describe_hang
+from shardkv._harness.random_clients import RandomClients
 
 __all__ = ["Client", "Config", "Trial"]
 
@@ -66,6 +67,7 @@ class Config(ClerkConfig):
     controller  the controller's servers
     mck         the test's own clerk of the controller
     groups      the groups that serve shards. Methods name a group by its index in this list
+    delays      holds messages for hunts (raft/_harness/delays.py)
 
     It inherits spawn, wait_for_client and check_history from kvraft/_harness/clerk_config.py.
     """
@@ -78,6 +80,7 @@ class Config(ClerkConfig):
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
         self.delays = Delays(self.net, self._routes, self._note)
+        self._random_clients: RandomClients | None = None
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
             self.controller = self.add_controller("the controller")
@@ -96,6 +99,8 @@ class Config(ClerkConfig):
     def _release_threads(self) -> None:
         super()._release_threads()
         self.delays.close()
+        if self._random_clients:
+            self._random_clients.close()
 
     # --- servers ---
 
@@ -168,6 +173,12 @@ class Config(ClerkConfig):
         for end in ends.values():
             end.client = client
         return client
+
+    @property
+    def random_clients(self) -> RandomClients:
+        """The clients of a hunt, which are made at the first use."""
+        self._random_clients = self._random_clients or RandomClients(self, self.makeClient, self.mck)
+        return self._random_clients
 
     def make_controller_client(self, controller: ControllerGroup) -> ControllerClient:
         """Return a client of a controller."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 
+from kvraft._harness.workers import Workers
 from shardkv.config import Client, Config
 
 __all__ = ["Keys", "Workers"]
@@ -39,7 +40,7 @@ class Keys:
         client.Append(key, value)
         self.values[key] += value
 
-    def start_writers(self, length: int, pause: float = 0, clients: Iterable[Client] = ()) -> Workers:
+    def start_writers(self, length: int, pause: float = 0, clients: Iterable[Client] = ()) -> Workers[Client]:
         """Start a worker for each key that Appends to it again and again."""
 
         def write(client: Client, number: int) -> None:
@@ -47,7 +48,7 @@ class Keys:
             if pause:
                 self.cfg.sleep(pause)
 
-        return Workers(self.cfg, len(self.values), write, clients)
+        return Workers(self.cfg, len(self.values), write, self.cfg.makeClient, clients)
 
     def count_answers(self, make_client: Callable[[], Client]) -> int:
         """Check all keys at once, each with a new client. Return how many have answered when 2 s pass without news."""
@@ -66,33 +67,3 @@ class Keys:
                 count += 1
         self.cfg.check()
         return count
-
-
-class Workers:
-    """Threads that repeat `step(client, number)` until `stop`. Each takes one of `clients`, or makes its own."""
-
-    def __init__(
-        self, cfg: Config, count: int, step: Callable[[Client, int], None], clients: Iterable[Client] = ()
-    ) -> None:
-        self.done = threading.Event()  # tells the threads to stop
-        self._cfg = cfg
-        self._step = step
-        self._clients = dict(enumerate(clients))
-        cfg.clients = count
-        self._threads = [cfg.spawn(f"worker {number}", self._work, number) for number in range(count)]
-
-    def _work(self, number: int) -> None:
-        client = self._clients[number] = self._clients.get(number) or self._cfg.makeClient()
-        while not self.done.is_set():
-            self._step(client, number)
-
-    def stop(self) -> None:
-        """Tell the threads to stop, and wait for all. Fail the test if an operation hangs."""
-        self.done.set()
-        for thread in self._threads:
-            self._cfg.wait_for_client(thread, self)
-        self._cfg.clients = 0
-
-    def check_progress(self) -> None:
-        for client in self._clients.copy().values():
-            client.check_progress()

@@ -271,7 +271,7 @@ def TestUnreliable3(make_config):
             else:
                 client.Get(key)
 
-        change_groups_and_stop(cfg, Workers(cfg, 10, use_random_key))
+        change_groups_and_stop(cfg, Workers(cfg, 10, use_random_key, cfg.makeClient))
         cfg.check_history()
         cfg.end()
 

@@ -75,6 +75,18 @@ class ServiceGroup(RaftGroup):
         """Kill server i. Its saved state survives."""
         self.crash1(i)
 
+    def restart_all(self) -> None:
+        """Crash all servers. Then start them with their saved state, and connect them."""
+        for i in self.All():
+            self.crash1(i)
+        self._start_all()
+
+    def restart_leader(self) -> None:
+        """Crash the leader, or without one the first server. Then start it with its saved state, and connect it."""
+        leader = self.Leader() or 0
+        self.start1(leader)
+        self.connect(leader)
+
     def All(self) -> range:
         """Return the numbers of all servers."""
         return range(self.n)
@@ -88,6 +100,11 @@ class ServiceGroup(RaftGroup):
         """Return the server that says that it leads the newest term, or None."""
         leaders = [(state[0], i) for i in self.All() if self.rafts[i] and (state := self.GetState(i))[1]]
         return max(leaders)[1] if leaders else None
+
+    def leader_numbers(self) -> list[int]:
+        """Return the leader's number in the trial as a list, which is empty without a leader. For `cfg.delays`."""
+        leader = self.Leader()
+        return [] if leader is None else [self.numbers[leader]]
 
     def _describe_states(self) -> str:
         states = {self.numbers[i]: self.GetState(i) for i in self.All() if self.rafts[i]}

@@ -120,9 +120,13 @@ class Plan(ABC):
     def trial(self, habits: Any, **fields: Any) -> ScenarioTrial:
         """Return a trial with these fields. `habits` is the result of `probe`, or None for a trial that never runs."""
 
+    def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
+        """Return the arguments of make_config that follow the number of servers."""
+        return self.config
+
     def as_test(self, scenario: Scenario, lines: list[str], mark: str) -> str:
         """Return a test file that runs these lines. `mark` contains its marker's arguments, as in "seed=7"."""
-        more = "".join(f", {name}={value}" for name, value in self.config.items())
+        more = "".join(f", {name}={value}" for name, value in self.config_of(scenario).items())
         body = [f"        {line}" for part in lines or ["pass"] for line in part.split("\n")]
         head = [
             "import pytest",

@@ -55,9 +55,10 @@ CONTROLLER_LAB = Lab(
     harness="shardctrler.config",
     harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
     judge=Lazy("labrun.labs.lab4.isolated.judge:ControllerJudge"),
+    hunts=Lazy("labrun.labs.lab4.hunt.parts:PLANS"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    sign_of_tests=r"\.check_groups\(|(?s:\.makeClient\(.*\.(Join|Leave|Move|Query)\()",
+    sign_of_tests=r"TestHunt4A|\.check_groups\(|(?s:\.makeClient\(.*\.(Join|Leave|Move|Query)\()",
     yields_parts=True,
     sign_of_package="between the harness and a shard controller",
 )
@@ -77,9 +78,10 @@ SHARDED_LAB = Lab(
     harness="shardkv.config",
     harness_modules=(*CONTROLLER_LAB.harness_modules, "shardkv.api", "shardkv.config", "shardkv.workload"),
     judge=Lazy("labrun.labs.lab4.isolated.judge:ShardJudge"),
+    hunts=Lazy("labrun.labs.lab4.hunt.parts:PLANS"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    sign_of_tests=r"shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
+    sign_of_tests=r"TestHunt4B|shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
     yields_parts=True,
     sign_of_package="def use_controller(",
 )

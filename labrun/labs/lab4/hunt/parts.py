@@ -1,0 +1,27 @@
+"""The plan of the hunt for each part of lab 4."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from random import Random
+
+from labrun.hunt.plan import Pattern
+from labrun.hunt.steps import Step
+from labrun.labs.lab2.hunt.phrases import beats
+from labrun.labs.lab3.hunt import PLANS as SERVICE_PLANS
+from labrun.labs.lab4.hunt.patterns import PATTERNS
+from labrun.labs.lab4.hunt.plan import CHANGES, FAULTS, ShardPlan
+
+
+def lossy_network(rng: Random) -> Iterator[Step]:
+    """The network loses replies, so that clerks repeat their requests."""
+    yield from (Step("lossy"), beats(rng.choice([10, 20])))
+
+
+_OF_3A, _OF_3B = SERVICE_PLANS["3A"], SERVICE_PLANS["3B"]
+
+PLANS = {
+    "4A": replace(_OF_3A, part="4A", patterns=(*[Pattern(lossy_network, (3,))] * 2, *_OF_3A.patterns)),
+    "4B": ShardPlan(part="4B", kinds=CHANGES + FAULTS, of_raft=_OF_3B.of_raft, patterns=PATTERNS),
+}
