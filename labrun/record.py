@@ -31,6 +31,7 @@ Cause = Literal[
     "lab",  # a check of the lab's test failed
     "died",  # the solution raised an exception, in a thread, in a handler or in a call from the harness
     "paper",  # the solution broke a rule of the paper, with --paper
+    "duty",  # after the faults of a hunt's scenario, a server or a clerk no longer does its work
     "race",  # the solution has a data race
     "deadlock",  # threads wait for each other, or a call such as GetState does not return
     "spin",  # in virtual time, a thread computes without ever waiting

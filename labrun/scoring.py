@@ -17,7 +17,8 @@ from labrun.record import Record
 
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
-ExtendedRules = Literal["off", "list", "count"]  # the effect of labrun.labs.lab2.rules.EXTENDED_RULES
+ExtendedRules = Literal["off", "list", "count", "all"]
+"""The effect of labrun.labs.lab2.rules.EXTENDED_RULES. "all" is "count", and hunts also check the servers' duties."""
 POINTS = 10.0  # for each test, unless the policy says otherwise
 
 
@@ -88,3 +89,4 @@ class Policy:
     hunt_cost: float = 0.0  # 0 without a hunt
     counts_extended_rules: bool = False
     parts: dict[str, str] = field(default_factory=dict)  # of each graded test; earlier releases did not store them
+    counts_duties: bool = False

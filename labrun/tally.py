@@ -11,11 +11,11 @@ from labrun.record import Record
 from labrun.scoring import Counted
 from labrun.trial_id import Key
 
-Verdict = Literal["passed", "warning", "extended warning", "rule", "extended rule", "race", "failure"]
+Verdict = Literal["passed", "warning", "extended warning", "rule", "extended rule", "race", "duty", "failure"]
 """The worst thing in a trial. All but the last have passed the test's own checks, and a policy says what they cost."""
 
 WARNINGS: tuple[Verdict, ...] = ("warning", "extended warning")
-FAILURES: tuple[Verdict, ...] = ("rule", "extended rule", "race", "failure")
+FAILURES: tuple[Verdict, ...] = ("rule", "extended rule", "race", "duty", "failure")
 
 
 def verdict_of(record: Record, extended_rules: frozenset[str] = frozenset()) -> Verdict:
@@ -26,7 +26,7 @@ def verdict_of(record: Record, extended_rules: frozenset[str] = frozenset()) -> 
         return "extended warning" if extended_rules.issuperset(record.warning_kinds or [""]) else "warning"
     if record.cause == "paper":
         return "extended rule" if extended_rules.issuperset(record.broken_rules or [""]) else "rule"
-    return "race" if record.cause == "race" else "failure"
+    return record.cause if record.cause in ("race", "duty") else "failure"
 
 
 @dataclass

@@ -41,6 +41,7 @@ from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
 from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
+from raft._harness.duties import Duties
 from raft._harness.observed_raft import check_methods
 from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.services import Services, equal
@@ -121,6 +122,7 @@ class Config(shared.Config, RaftGroup):
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._channels: list[ApplyCh] = []
+        self.duties = Duties(self, self._services, self.one)
 
     # --- checks ---
 

@@ -12,7 +12,7 @@
     hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
     late_penalty = 0.2                    # the share of the points that a late submission loses, 0 to 1
     paper = "fail"                        # a broken rule of the lab's paper: "off", "warn" (only listed) or "fail"
-    extended_rules = "count"              # they count like the other rules; "list" (cost no points) or "off"
+    extended_rules = "count"              # they count like the others; "all" (duties too), "list" (no cost) or "off"
     not_run = "fail"                      # trials without time to run; or "leave out", so slow solutions run fewer
     give_up = 3                           # slow failures in a row, after which a test's other trials fail unrun
     timeout = 60                          # s for one trial: of real time, or in virtual time of processor time
@@ -128,6 +128,10 @@ class Grading:
     def limit(self) -> float:
         """The timeout in effect, in seconds."""
         return self.timeout or TIMEOUTS[self.mode]
+
+    @property
+    def counts_extended_rules(self) -> bool:
+        return self.extended_rules in ("count", "all")
 
     @property
     def all_trials(self) -> int:
@@ -289,13 +293,15 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
         said.append(f"A test that passes with a warning ({what}) loses {100 * g.warning_cost:g}% of its points")
     if g.paper == "fail":
         said.append(f"A trial also fails if it breaks a rule of the {g.syllabus.piece.name} paper (`--paper`)")
-    if g.extended_rules != "count" and (g.paper == "fail" or (g.paper == "warn" and g.warning_cost) or g.hunt_cost):
+    if not g.counts_extended_rules and (g.paper == "fail" or (g.paper == "warn" and g.warning_cost) or g.hunt_cost):
         said.append(f"The extended rules cost no points (`--extended-rules {g.extended_rules}`)")
     if g.hunt and g.hunt_cost:
         said.append(
             f"Then a hunt tries {g.hunt} short scenarios in each part (`--hunt {g.hunt}x`); one that fails costs "
             f"{100 * g.hunt_cost:g}% of the part's points"
         )
+        if g.extended_rules != "all":
+            said.append("This hunt does not check the servers' duties")
     if g.late_penalty:
         said.append(f"A late submission loses {100 * g.late_penalty:g}% of its points")
     seconds = "real time" if g.mode == "real" else "processor time"

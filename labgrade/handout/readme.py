@@ -46,7 +46,8 @@ class Rules:
     def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> Rules:
         points = {test: g.worth(test) for test in tests}
         hunt_cost = g.hunt_cost if g.hunt else 0
-        policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.extended_rules == "count", dict(tests))
+        duties = g.extended_rules == "all"
+        policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.counts_extended_rules, dict(tests), duties)
         return cls(in_words(g, tests, container.in_words(g) if container else ""), list(tests), policy)
 
     @classmethod

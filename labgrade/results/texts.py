@@ -74,7 +74,7 @@ def how_to_get_facts(failure: Failure | HuntResult) -> str:
     schedule there than on real threads or with --isolate, so the student needs several trials.
     """
     words = failure.repeat.split()
-    if not words or failure.cause not in ("lab", "died", "paper"):
+    if not words or failure.cause not in ("lab", "died", "paper", "duty"):
         return ""
     steps = ["remove --isolate"] if "--isolate" in words else []
     if "--hunt" not in words and (steps or "--sim" not in words):

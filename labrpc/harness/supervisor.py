@@ -46,10 +46,10 @@ class Supervisor:
         """Print a line of the test."""
         self._trial.out(line)
 
-    def fail(self, message: str, facts: str = "", *, kind: FailureKind = "") -> NoReturn:
+    def fail(self, message: str, facts: str = "", *, kind: FailureKind = "", cause: str = "") -> NoReturn:
         """End the test with the lab's message and the facts of this run, like Fatalf in Go."""
         when = f"at {self.seconds():.2f} s"
-        failure = LabFailure(message, f"{facts} {when}" if facts else when, kind=kind)
+        failure = LabFailure(message, f"{facts} {when}" if facts else when, cause=cause, kind=kind)
         self._log(f"FAILED {failure}", "failure")
         self._report(failure, background=False)
         raise failure

@@ -47,7 +47,8 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     graded = [test for test in tests if test in policy.points]
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
-    hunt = results.tally(HUNT).count(hunt_of(part), failures=["failure", *_rules(policy)])
+    duties: list[Verdict] = ["duty"] if policy.counts_duties else []
+    hunt = results.tally(HUNT).count(hunt_of(part), failures=["failure", *duties, *_rules(policy)])
     cost = cost_of_hunt(points, policy.hunt_cost) if hunt.failed else 0
     return Estimate(
         round(points - cost, 2),
@@ -86,7 +87,7 @@ def _rules(policy: Policy) -> list[Verdict]:
 def _failing(policy: Policy) -> list[Verdict]:
     """Return the verdicts for which the grader fails a trial."""
     races: list[Verdict] = ["race"] if policy.mode == "race" else []
-    return ["failure", *races, *(_rules(policy) if policy.paper == "fail" else ())]
+    return ["failure", "duty", *races, *(_rules(policy) if policy.paper == "fail" else ())]
 
 
 def _warning(policy: Policy) -> list[Verdict]:

@@ -149,9 +149,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "warning ('warn', the default), or a failure ('fail', the same as --paper)",
     },
     "--extended-rules": {
-        "choices": ("off", "list", "count"),
-        "help": "for graders: whether the extended rules count like the paper's other rules ('count', the default), "
-        "are only listed ('list'), or are not checked ('off')",
+        "choices": ("off", "list", "count", "all"),
+        "help": "for graders: whether the extended rules count like the paper's other rules ('count'), are only "
+        "listed ('list'), or are not checked ('off'). With 'all', the default, they count, and hunts check duties",
     },
     "--inspect": {
         **FLAG,

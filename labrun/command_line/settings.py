@@ -220,7 +220,7 @@ def _read(config: pytest.Config) -> Settings:
         schedule=schedule or "random",
         race_share=None if not race else RACE_SHARE if share is None else share,
         paper_rules="fail" if paper or hunt else paper_rules,
-        extended_rules=get_option(config, "--extended-rules") or "count",
+        extended_rules=get_option(config, "--extended-rules") or "all",
         isolate=isolate,
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,

@@ -36,7 +36,7 @@ class Target:
     part: str
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
-    extended_rules: ExtendedRules = "count"
+    extended_rules: ExtendedRules = "all"
 
     @property
     def test(self) -> str:
@@ -99,5 +99,5 @@ def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bo
     else:
         outcome = trial.outcome()
     if trial.rules:
-        outcome.warnings = trial.rules.warnings
+        outcome.warnings = trial.rules.warnings | outcome.warnings
     return outcome

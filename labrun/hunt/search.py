@@ -32,6 +32,7 @@ SEEDS_TRIED = (1, 5)  # seeds for each smaller scenario: one in the first round,
 PATTERN_SHARE, VARIANT_SHARE = 0.45, 0.3  # of the scenarios; the others are random steps
 BOUNDARY_SHARE = 0.3  # of the scenarios in a part with boundaries; the shares above divide the rest
 UNTRIED_SHARE = 0.6  # of the first scenarios, for the patterns that the hunt has not tried yet
+DUTY_SHARE = 0.3  # of the scenarios, after which the servers' duties are checked
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -149,7 +150,9 @@ class Hunt:
         number = self.scenarios + 1
         rng = Random(f"{self.seed}:{self.target.test}:story {number}")
         rounds = self._choose_rounds(rng)
-        self.try_scenario(rounds.draw() if rounds else self._draw(rng), rng.randrange(MAX_SEED), number)
+        scenario, seed = rounds.draw() if rounds else self._draw(rng), rng.randrange(MAX_SEED)
+        checks_duties = self.target.extended_rules == "all" and rng.random() < DUTY_SHARE
+        self.try_scenario(replace(scenario, checks_duties=checks_duties), seed, number)
         if rounds and self.last:
             rounds.note(self.last)
         self.scenarios = number

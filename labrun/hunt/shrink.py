@@ -18,6 +18,8 @@ LONG_PAUSE = Step("wait", timeouts=1.25)  # replaces several pauses
 
 def smaller(scenario: Scenario, plan: Plan) -> Iterator[Scenario]:
     """Yield scenarios that are smaller or simpler than this one, each by a single reduction."""
+    if scenario.checks_duties:
+        yield replace(scenario, checks_duties=False)
     for servers in (3, 5):
         if servers < scenario.servers:
             yield replace(scenario, servers=servers)

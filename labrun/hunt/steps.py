@@ -55,6 +55,7 @@ class Scenario:
     part: str
     servers: int
     steps: tuple[Step, ...]
+    checks_duties: bool = False  # whether the servers must show afterwards that each of them still works
 
 
 def all_but(roles: int) -> int:

@@ -211,7 +211,9 @@ class HuntRunner(ItemRunner):
             saved = cache.get(key, None)
             if saved is None:
                 continue
-            scenario = Scenario(self.node.part, saved["servers"], tuple(Step(*step) for step in saved["steps"]))
+            steps = tuple(Step(*step) for step in saved["steps"])
+            checks_duties = saved.get("checks_duties", False) and self._target.extended_rules == "all"
+            scenario = Scenario(self.node.part, saved["servers"], steps, checks_duties)
             found = self.hunt.try_scenario(scenario, saved["seed"])
             self.print_line(f"  the scenario that failed in the last hunt {'fails again' if found else 'passes now'}")
             if found:
@@ -224,7 +226,8 @@ class HuntRunner(ItemRunner):
         if cache:
             scenario = found.outcome.scenario
             saved = {"servers": scenario.servers, "steps": scenario.steps, "seed": found.outcome.seed}
-            cache.set(self._cache_keys[0], saved | {"is_shrunk": self.hunt.amount.shrinks})
+            saved |= {"is_shrunk": self.hunt.amount.shrinks, "checks_duties": scenario.checks_duties}
+            cache.set(self._cache_keys[0], saved)
 
     def _progress(self, hunt: Hunt) -> None:
         now = time.monotonic()

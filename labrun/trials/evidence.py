@@ -32,7 +32,7 @@ def has_facts(error: BaseException | None) -> bool:
     if error is None:
         return True
     is_too_deep = isinstance(error, RecursionError) or isinstance(error.__cause__, RecursionError)  # for the hooks
-    return cause_of(error) in ("lab", "died", "paper", "deadlock") and not is_too_deep
+    return cause_of(error) in ("lab", "died", "paper", "duty", "deadlock") and not is_too_deep
 
 
 def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseException | None = None) -> Explanation:

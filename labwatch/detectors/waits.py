@@ -18,7 +18,7 @@ LONG = 1.0  # s after which a server has stopped doing its work
 OVERDUE = 0.3  # s after which undone work may have caused a failure
 MAX_SAMPLE_AGE = 0.1  # s
 
-STALLS = ("", "no return", "no progress", "too slow")  # the kinds of failures that a wait can cause
+STALLS = ("", "no return", "no progress", "duty", "too slow")  # the kinds of failures that a wait can cause
 ALL_DELAYS = (WARNING, SYMPTOM, TIMING, STALL)  # while threads wait for each other, nothing else can work
 
 

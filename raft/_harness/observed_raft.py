@@ -18,7 +18,7 @@ class ObservedRaft:
     """
 
     def __init__(self, rf: Raft, server: int, incarnation: int, observer: Observer) -> None:
-        vars(self).update(_rf=rf, _instance=(server, incarnation), _observer=observer)
+        vars(self).update(_rf=rf, _instance=(server, incarnation), _observer=observer, _accepted=(0, 0))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._rf, name)
@@ -40,7 +40,15 @@ class ObservedRaft:
             raise LabFailure(
                 "Start must return (index, term, isLeader)", f"server {server} returned {answer!r}", kind="wrong result"
             )
+        if answer[2]:
+            vars(self)["_accepted"] = answer[0], answer[1]
         return answer
+
+
+def last_accepted(rf: object) -> tuple[int, int]:
+    """Return the index and the term of the last command that an ObservedRaft has accepted, or (0, 0)."""
+    accepted: tuple[int, int] = vars(rf)["_accepted"]
+    return accepted
 
 
 def check_methods(rf: object) -> None:

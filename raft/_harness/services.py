@@ -27,6 +27,7 @@ class Service:
 
     log: dict[int, Any]  # index to command
     last_applied: int = 0
+    last_command: int = 0  # the index of the last command that this instance has applied; snapshots do not count
 
 
 class Services:
@@ -61,6 +62,11 @@ class Services:
         """Return the command that each server has applied at an index, without the servers that have not done so."""
         with self._mu:
             return {i: service.log[index] for i, service in enumerate(self._current) if index in service.log}
+
+    def last_command(self, i: int) -> int:
+        """Return the index of the last command that the newest instance of server i has applied, or 0."""
+        with self._mu:
+            return self._current[i].last_command
 
     def restart(self, i: int, snapshot: bytes) -> tuple[Service, str]:
         """Return a service for a new instance of server i, from its saved snapshot if there is one.
@@ -127,7 +133,7 @@ class Services:
                     )
             if m.CommandIndex > 1 and m.CommandIndex - 1 not in service.log:
                 error = f"apply error: server {i} apply out of order {m.CommandIndex}"
-            service.log[m.CommandIndex] = m.Command
+            service.log[m.CommandIndex], service.last_command = m.Command, m.CommandIndex
             self.max_index = max(self.max_index, m.CommandIndex)
             if differing is not None and not self._has_shown_logs:
                 self._has_shown_logs = True

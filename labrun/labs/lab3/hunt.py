@@ -30,6 +30,9 @@ class ServiceRun(ScenarioRun):
             yield "cfg.ConnectAll()"  # the time limit for the clients' operations begins here
         yield "cfg.finish_clients()"
 
+    def _last_duties(self) -> Iterator[str]:
+        yield from ()
+
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class ServicePlan(RaftPlan):

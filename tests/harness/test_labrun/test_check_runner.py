@@ -609,6 +609,8 @@ def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool)
         (RACE, "race", {"mode": "race"}, 0),
         (HUNT, "paper", {}, 10),
         (HUNT, "paper", {"hunt_cost": 0.2}, 8),
+        (HUNT, "duty", {"hunt_cost": 0.2, "counts_extended_rules": True}, 10),
+        (HUNT, "duty", {"hunt_cost": 0.2, "counts_duties": True}, 8),
     ],
 )
 def test_finding_costs_what_the_policy_says(check: Any, cause: str, changes: dict[str, Any], points: float) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from labrun.labs.lab2.diagnoses import (
     applying,
+    duties,
     elections,
     interface,
     leaders,
@@ -54,6 +55,8 @@ SYMPTOMS: list[Detector[TrialIndex]] = [
     rules.warning,
     threads.slow_handlers,
     threads.waits_for_a_call,
+    duties.stands_no_more,
+    duties.neglected_peer,
     elections.no_candidates,
     elections.election_in_term_0,
     elections.winner_does_not_lead,

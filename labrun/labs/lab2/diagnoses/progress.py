@@ -57,10 +57,16 @@ class _LastPhase:
     def facts(self) -> Iterator[Fact]:
         if not self._connected:
             return
-        votes = [call for call in self._calls if call.kind == "vote"]
-        appends = [call for call in self._calls if call.kind in ("append", "install")]
+        calls, first = self._calls, next(iter(self._connected.values()))
+        checks_a_duty = self._trial.evidence.failure == "duty"
+        if checks_a_duty:  # of the first server. The check may have lost the requests of the others
+            calls = [call for call in calls if call.began and first.server in (call.sent.server, call.sent.to)]
+        votes = [call for call in calls if call.kind == "vote"]
+        appends = [call for call in calls if call.kind in ("append", "install")]
         newest = max(appends, key=lambda call: (call.term, call.sent.time), default=None)
-        if newest is None:
+        if newest is None and checks_a_duty:
+            yield from self._does_not_lead(first, votes)
+        elif newest is None:
             yield from self._no_leader(votes)
         elif len({call.term for call in votes}) > 1 or any(call.term > newest.term for call in votes):
             yield from self._new_election(votes)
@@ -99,6 +105,26 @@ class _LastPhase:
             yield from self._last(self._state.owner_of(best.sent), "timer", "term", until=best.sent.time + 0.01)
         else:
             yield from self._new_election(votes)
+
+    def _does_not_lead(self, owner: Owner, votes: list[RaftCall]) -> Iterator[Fact]:
+        """The check of a duty has let one server lead: show where it has stopped."""
+        trial, sites = self._trial, self._trial.places.call_sites("vote")
+        own = (requests for key, requests in trial.elections.items() if key[0] == owner.server)
+        if trial.servers[owner.server].states[-1].leads:
+            yield from self._sends_nothing(owner, "role")
+        elif not votes:
+            yield from list(self._state.stalled(owner, sites, self._since)) or self._last_round(owner)
+            yield from self._last(owner, "role", "timer")
+        elif won := [requests for requests in own if sum(bool(call.yes) for call in requests) >= trial.n // 2]:
+            yield from self._winner_does_not_lead(won[-1])
+        elif refused := [call for call in votes if call.yes is False]:
+            yield from islice(self._refusal(refused[-1]), 4)
+
+    def _last_round(self, owner: Owner) -> Iterator[Fact]:
+        """The last condition that was tested on the way to an election. A thread that has ended has left there."""
+        functions = {line.function for line in self._trial.places.way_to_call("vote")[1:] if line}
+        if decisions := [d for d in self._state.decisions[owner] if d.line.function in functions]:
+            yield from self._state.with_inputs(decisions[-1], after=" when it was last tested")
 
     def _winner_does_not_lead(self, requests: list[RaftCall]) -> Iterator[Fact]:
         """Show how a candidate handled the votes of a majority."""

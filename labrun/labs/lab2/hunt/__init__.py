@@ -6,6 +6,7 @@
     boundaries    patterns for each position next to a snapshot's index
     phrases       short forms of steps, for both kinds of patterns
     scenario      how steps become lines of a lab test
+    duties        which servers must show after a scenario that they can still lead
     waits         the states for which steps wait
     habits        the solution's timers, names and traits, which the steps follow
     situations    what a scenario has brought about, so that the hunt can prefer what it has rarely seen

@@ -18,6 +18,7 @@ from types import CodeType
 from typing import NamedTuple
 
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.labs.lab2.hunt.duties import servers_to_lead
 from labrun.labs.lab2.hunt.habits import OVERTAKING, Habits
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.hunt.waits import WAITS
@@ -29,7 +30,7 @@ __tracebackhide__ = True
 
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
-FINAL_COMMAND = 100  # other commands have greater numbers
+FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of the duties smaller ones
 
 POLL = 20  # ms between two looks at the state for which a step waits
 
@@ -65,6 +66,7 @@ class ScenarioRun:
         self.step_lines = 0  # the number of lines without those that repair and check the cluster
         self.has_missed_a_state = False  # whether a step has waited in vain
         self.checking = False  # whether the last check has begun
+        self.warnings: dict[str, str] = {}  # of the checks of duties, by kind
         self._config = config
         self._max_commands = max_commands
         self._habits = habits
@@ -86,6 +88,7 @@ class ScenarioRun:
     def run(self, make_config: Callable[..., Config]) -> None:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
         with make_config(self.scenario.servers, **self._config) as cfg:
+            self.warnings = cfg.duties.warnings
             for line in self._all_lines():
                 if isinstance(line, _Poll) and line.number > 1:
                     self.lines.pop()
@@ -101,6 +104,8 @@ class ScenarioRun:
                 yield from self._lines_of(step)
         yield from self._repair()
         yield from self._last_check()
+        if self.scenario.checks_duties:
+            yield from self._last_duties()
 
     def _first_lines(self) -> Iterator[str]:
         yield from ()
@@ -111,8 +116,14 @@ class ScenarioRun:
             yield f"cfg.sleep({MAX_CALL_TIME})"
         if self._wait_for_calls or not self._max_commands:
             yield "cfg.checkOneLeader()"
+        if self.scenario.checks_duties and self._commands:
+            yield "cfg.duties.check_applied()"  # before the next command wakes every thread
         if self._max_commands:
             yield f"cfg.one({FINAL_COMMAND}, {self.scenario.servers}, True)"
+
+    def _last_duties(self) -> Iterator[str]:
+        for command, server in enumerate(servers_to_lead(self._view, self.scenario.servers), 1):
+            yield f"cfg.duties.check_leader({server}{f', {command}' if self._max_commands else ''})"
 
     def _lines_of(self, step: Step) -> Iterator[str | _Poll]:
         """Yield the lines of a step and of its pause, and keep the step if it has an effect."""

@@ -50,4 +50,5 @@ class RaftScenarioTrial(ScenarioTrial):
             outcome.scenario = replace(self.scenario, steps=tuple(run.steps))
             outcome.lines, outcome.steps, outcome.timed_steps = run.lines, run.step_lines, tuple(run.timed_steps)
             outcome.has_missed_a_state, outcome.has_reached_check = run.has_missed_a_state, run.checking
+            outcome.warnings = run.warnings
         return outcome

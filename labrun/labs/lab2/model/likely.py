@@ -26,6 +26,7 @@ class LikelyServer:
     """One server. Its log and its snapshot survive a crash."""
 
     started: int = 0  # the number of the event
+    has_restarted: bool = False
     term: int = 0
     leads: bool = False
     asked: Counter[int] = field(default_factory=Counter)  # by peer: its requests as a candidate
@@ -71,7 +72,7 @@ class LikelyCluster:
     def _see_start(self, e: j.Start) -> None:
         self.known.see_start(e)
         server = self.servers[e.server]
-        server.started, server.applied = e.number, server.snapshot
+        server.started, server.applied, server.has_restarted = e.number, server.snapshot, e.incarnation > 1
 
     def _see_crash(self, e: j.Crash) -> None:
         self.known.see_crash(e)

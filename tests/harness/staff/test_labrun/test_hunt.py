@@ -395,13 +395,14 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
         search,
         "execute",
         lambda target, scenario, seed: Outcome(
-            scenario, seed, False, situations=[common if scenario is usual else rare]
+            scenario, seed, False, situations=[common if scenario.servers == usual.servers else rare]
         ),
     )
     hunt = Hunt(target("2A"), 1, Amount(scenarios=200))
     hunt.try_scenario(unusual, 1, number=1)
     hunt.run()
-    assert varied.count(unusual) > 10 * varied.count(usual)
+    sizes = [scenario.servers for scenario in varied]
+    assert sizes.count(unusual.servers) > 10 * sizes.count(usual.servers)
 
 
 def test_commands_of_a_scenario_are_unique_and_limited() -> None:

@@ -21,7 +21,8 @@ from staff.tools.check_causes import Raft, diagnose, read, verdict
 SEEDS = 4
 MOST_SEEDS = 40  # for bugs that are rarely caught
 GALLERY = bugs()
-RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot")  # too few trials show the cause
+# Too few trials of these show the cause.
+RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot", "former_leader_has_no_timer")
 SLOW_TESTS = (
     "TestFigure8",
     "TestBackup",

@@ -1,0 +1,236 @@
+"""Checks that servers still do their duties after faults, as `cfg.duties`. Hunts use them; the lab's tests do not.
+
+    cfg.duties.check_applied()        # all servers apply what the leader has, without a further command
+    cfg.duties.check_leader(2)        # server 2 starts an election, wins it, and sends heartbeats
+    cfg.duties.check_leader(2, 7)     # it also commits the command 7
+
+All servers must be up and connected, and all delays must have ended. A check warns if a server takes more than 10 s for
+one step, and fails the test after 20 s. It ends without a verdict if the server gets no chance to do its duty.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+from collections import Counter
+from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
+from typing import Any, NamedTuple, NoReturn
+
+import labrpc
+from labrpc.harness.config import TIME_LIMIT
+from labrpc.harness.wording import named_servers
+from raft._harness.observed_raft import last_accepted
+from raft._harness.raft_group import RaftGroup
+from raft._harness.services import Services
+
+__tracebackhide__ = True
+
+SLOW = 10.0  # s for one step: the lab's limit for an agreement after the last fault
+MAX_DELAY = 20.0  # s for one step. A Call from the time of the faults may have taken 7 s of them
+MAX_WAIT_FOR_CHANCE = 30.0  # s
+LAST_MOMENT = TIME_LIMIT - 25  # s since the test began. The test needs the rest for an agreement
+MAX_WASTED_ELECTIONS = 5  # a correct voter may ignore the first few, because it has lately heard its leader
+POLL = 0.05  # s
+LOSS_TIME = 0.025  # s until a Call with a lost request returns
+
+
+class Due(NamedTuple):
+    """A step that a server owes. Its time counts for as long as both fields stay the same."""
+
+    message: str
+    facts: str
+
+
+Looks = Generator[Due | None, None, None]
+"""Looks at the servers, one after each pause, until a duty is done. Each yields the step that is due, if any."""
+
+
+class Duties:
+    """The duties of a cluster of Rafts. `warnings` has the first warning of each kind.
+
+    `one` is the method of Config that lets the cluster agree on a command.
+    """
+
+    def __init__(self, group: RaftGroup, services: Services, one: Callable[[Any, int, bool], int]) -> None:
+        self.warnings: dict[str, str] = {}
+        self._group = group
+        self._cluster = group._cluster
+        self._services = services
+        self._one = one
+
+    def check_applied(self) -> None:
+        """Wait until all servers have applied the commands that the leader has applied, or accepted in its term.
+
+        Other entries need not be applied, because a leader commits those of older terms only with one of its own.
+        """
+        self._watch("all servers apply without a further command", self._applying())
+
+    def check_leader(self, server: int, command: Any = None) -> None:
+        """Let a server become the leader, send heartbeats, and commit a command if there is one.
+
+        The requests to this server are lost until it sends one. From then on, all requests of the others are lost, so
+        only this server can win an election, even if voters stick to their leader.
+        """
+        with self._favouring(server) as network:
+            has_led = self._watch(f"server {server} can lead", self._leading(network, command))
+        if command is not None and not has_led:
+            self._one(command, self._group.n, True)  # makes the logs equal again for the next check
+
+    # --- waiting and judging ---
+
+    def _watch(self, name: str, looks: Looks) -> bool:
+        """Wait for a duty. Return whether it was done, or False if the check has no verdict."""
+        cluster = self._cluster
+        began = since = cluster.seconds()
+        last: Due | None = None
+        with cluster._checks.begin(name) as check:
+            for due in looks:
+                now = cluster.seconds()
+                if due != last:
+                    self._warn_if_slow(last, since)
+                    last, since = due, now
+                if due and now > since + MAX_DELAY:
+                    self._fail(due.message, f"{due.facts}; unchanged for {MAX_DELAY:g} s")
+                if (since if due else now) > began + MAX_WAIT_FOR_CHANCE or now > LAST_MOMENT:
+                    check.success = "ended"
+                    return False
+                cluster.sleep(POLL)
+            self._warn_if_slow(last, since)
+        return True
+
+    def _warn_if_slow(self, due: Due | None, since: float) -> None:
+        now = self._cluster.seconds()
+        if due and now > since + SLOW:
+            warning = f"slow duty: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
+            self.warnings.setdefault("slow duty", warning)
+            self._cluster.print(f"  warning: {warning}")
+
+    def _fail(self, message: str, facts: str) -> NoReturn:
+        self._cluster.fail(message, facts, kind="duty", cause="duty")
+
+    def _states(self) -> dict[int, tuple[int, bool]]:
+        return {i: self._group.GetState(i) for i in range(self._group.n)}
+
+    def _newest_leader(self) -> tuple[int, int] | None:
+        """Return the newest term that a server says it leads, and this server."""
+        return max(((term, i) for i, (term, leads) in self._states().items() if leads), default=None)
+
+    # --- applying ---
+
+    def _applying(self) -> Looks:
+        while True:
+            if not (newest := self._newest_leader()):
+                yield None
+                continue
+            term, leader = newest
+            index = self._services.last_command(leader)
+            accepted_index, accepted_term = last_accepted(self._group.rafts[leader])
+            if accepted_term == term:
+                index = max(index, accepted_index)
+            if not (due := self._unapplied(leader, term, index)):
+                return
+            yield due
+
+    def _unapplied(self, leader: int, term: int, index: int) -> Due | None:
+        """Return the step that is due until all servers have applied the entries of a leader up to an index."""
+        everyone = set(range(self._group.n))
+        if index <= 0 or self._services.applied(index).keys() == everyone:
+            return None
+        for first in itertools.count(1):
+            if late := sorted(everyone - self._services.applied(first).keys()):
+                break
+        if len(late) == self._group.n:
+            facts = f"it leads term {term}, and no server has applied its entry {first}"
+            return Due(f"server {leader} leads, but gets no agreement", facts)
+        facts = f"{named_servers(everyone.difference(late))} applied entry {first}, and term {term} has a leader"
+        return Due(f"server {late[0]} does not apply a committed entry", facts)
+
+    # --- leading ---
+
+    @contextlib.contextmanager
+    def _favouring(self, server: int) -> Iterator[_Favouring]:
+        cluster = self._cluster
+        cluster._note(f"lose the requests to {server} until it sends one, and then all requests of the others", "hold")
+        network, before = _Favouring(server, self._group._endnames), cluster.net.detain
+        cluster.net.detain = network.lets_pass
+        try:
+            yield network
+        finally:
+            cluster.net.detain = before
+        cluster._note("lose no further requests")
+
+    def _leading(self, network: _Favouring, command: Any) -> Looks:
+        server = network.server
+        while True:
+            term = yield from self._standing(network)
+            for due in itertools.chain(self._heartbeats(network, term), self._committing(server, term, command)):
+                yield due
+                if self._group.GetState(server) != (term, True):
+                    break
+            else:
+                return
+
+    def _standing(self, network: _Favouring) -> Generator[Due | None, None, int]:
+        """Look at a server until it leads, and return its term.
+
+        The others raise their terms, too. An election counts only if it was the first of its term, without a rival.
+        """
+        server = network.server
+        elections: list[int] = []  # their terms
+        silence = Due(f"server {server} starts no election", "it hears no leader, and sends no request")
+        states = self._states()
+        senders: set[int] = set()  # since the previous look
+        while not states[server][1]:
+            newest, sent = max(term for term, _ in states.values()), network.sent.copy()
+            yield None if server in senders else silence
+            states, senders = self._states(), {sender for sender, _ in network.sent - sent}
+            if senders == {server} and states[server][0] > newest:
+                elections.append(states[server][0])
+            if len(elections) > MAX_WASTED_ELECTIONS and not states[server][1] and self._has_whole_log(server):
+                terms = ", ".join(map(str, elections[:-1]))
+                facts = f"it was the first candidate in the terms {terms}, and had a complete log; checked"
+                self._fail(f"server {server} wins no election", facts)
+        return states[server][0]
+
+    def _has_whole_log(self, server: int) -> bool:
+        """Whether a server certainly has all committed entries. A leader may add an entry without a command."""
+        return not self._services.max_index or server in self._services.applied(self._services.max_index)
+
+    def _heartbeats(self, network: _Favouring, term: int) -> Looks:
+        server, before = network.server, network.sent.copy()
+        peers = [i for i in range(self._group.n) if i != server]
+        while neglected := [i for i in peers if network.sent[server, i] == before[server, i]]:
+            facts = f"it says that it leads term {term}, and {named_servers(neglected)} got no request"
+            yield Due(f"server {server} leads, but sends no heartbeats", facts)
+
+    def _committing(self, server: int, term: int, command: Any) -> Looks:
+        if command is None:
+            return
+        rf = self._group.rafts[server]
+        assert rf is not None
+        while not (answer := rf.Start(command))[2]:
+            yield Due(f"server {server} leads, but refuses commands", f"it says that it leads term {term}")
+        while due := self._unapplied(server, term, answer[0]):
+            yield due
+
+
+class _Favouring:
+    """Loses the requests that would keep a server from leading. `sent` counts all requests by sender and receiver."""
+
+    def __init__(self, server: int, endnames: Sequence[Sequence[Hashable]]) -> None:
+        self.server = server
+        self.sent: Counter[tuple[int, int]] = Counter()
+        self._links = {name: (i, to) for i, names in enumerate(endnames) for to, name in enumerate(names)}
+        self._has_sent = False  # whether the server has sent a request
+
+    def lets_pass(self, request: labrpc.Request, is_reply: bool) -> bool:
+        if is_reply or request.endname not in self._links:  # or a clerk's request
+            return True
+        sender, receiver = link = self._links[request.endname]
+        self.sent[link] += 1
+        self._has_sent |= sender == self.server
+        if sender == self.server or not (self._has_sent or receiver == self.server):
+            return True
+        time.sleep(LOSS_TIME)
+        return False
