@@ -42,7 +42,7 @@ def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
     call = min(silent.values(), key=answered_at)
     others = [s for s, state in trial.servers.items() if state.has_put]
     if others:
-        least = min(call.commit for call in silent.values())
+        least = trial.as_sent("leadercommit", min(call.commit for call in silent.values()))
         yield Finding(
             f"{named_servers(silent)} accepted AppendEntries with LeaderCommit {least} or more, from "
             f"{time_of(call.delivered)} on, and put nothing on applyCh by {trial.end:.1f} s, though "
@@ -50,7 +50,8 @@ def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
             "does AppendEntries update commitIndex, and wake the thread that applies?",
             places=[trial.places.handler("append")],
         )
-    said = f"no server put anything on applyCh, though LeaderCommit was {call.commit} at {time_of(call.sent)}"
+    commit = trial.as_sent("leadercommit", call.commit)
+    said = f"no server put anything on applyCh, though LeaderCommit was {commit} at {time_of(call.sent)}"
     lines = trial.source.reads("applyCh")
     if lines and (reason := trial.places.why_unreached(lines)):
         yield Finding(f"{said}; applyCh is used at {lines[0]}, but {reason}")
@@ -90,7 +91,7 @@ def applied_too_early(trial: TrialIndex) -> Iterator[Finding]:
             else:
                 yield Finding(
                     f"server {server} applied index {index} at {time_of(put)}, but no leader had sent it a "
-                    f"LeaderCommit above {most}",
+                    f"LeaderCommit above {trial.as_sent('leadercommit', most)}",
                     "does AppendEntries wait for that?",
                     events=[put],
                     variables=("commit", "applied"),

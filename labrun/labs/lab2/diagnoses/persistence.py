@@ -92,4 +92,4 @@ def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, 
     received = (c for c, b in trial.received("append") if c.sent.to == server and since < b.time < call.sent.time)
     if any(c.entries and (c.previous or 0) < last for c in received):
         return None  # a leader has replaced that entry, or earlier ones
-    return f"had applied index {last}", f"asked for votes with LastLogIndex {end}"
+    return f"had applied index {last}", f"asked for votes with {trial.conventions.quote('lastlogindex', end)}"

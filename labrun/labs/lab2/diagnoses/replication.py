@@ -109,8 +109,8 @@ def majority_not_committed(trial: TrialIndex) -> Iterator[Finding]:
                 question = "does the leader count its own copy?"
             yield Finding(
                 f"server {leader.server}, leader of term {leader.term}, and {named_servers(followers)} had entry "
-                f"{index} by {majority:.3f} s, a majority, but LeaderCommit was still {leader.commit} at "
-                f"{leader.last:.3f} s",
+                f"{index} by {majority:.3f} s, a majority, but LeaderCommit was still "
+                f"{trial.as_sent('leadercommit', leader.commit)} at {leader.last:.3f} s",
                 question + hidden_errors(trial),
                 places=[*trial.places.committing(), *trial.places.after_call("append")],
             )
@@ -158,8 +158,8 @@ def accepted_beyond_its_log(trial: TrialIndex) -> Iterator[Finding]:
             previous = call.previous or 0
             if call.yes and previous > last[server]:
                 yield Finding(
-                    f"server {server} accepted AppendEntries with PrevLogIndex {previous}, at {time_of(began)}, but "
-                    f"had only been sent entries up to {last[server]}",
+                    f"server {server} accepted AppendEntries with {trial.conventions.quote('prevlogindex', previous)}, "
+                    f"at {time_of(began)}, but had only been sent entries up to {last[server]}",
                     "does AppendEntries refuse when its log is too short?",
                     events=[began],
                     variables=("log",),
@@ -196,10 +196,11 @@ def backs_up_in_small_steps(trial: TrialIndex) -> Iterator[Finding]:
                 advice = "let a refusal say how far the leader must go back"
                 if is_ignored:
                     advice = "all these refusals were equal, so let the leader go back as far as they say"
+                sent = [trial.as_sent("prevlogindex", refusal.previous) for refusal in last]
                 yield Finding(
                     f"server {call.sent.to} refused AppendEntries of server {call.sent.server} {len(last)} times in a "
                     f"row, from {time_of(last[0].sent)} to {time_of(call.sent)}, with PrevLogIndex "
-                    f"{last[0].previous}, {last[1].previous} and so on down to {call.previous}: {advice} (the end "
+                    f"{sent[0]}, {sent[1]} and so on down to {sent[-1]}: {advice} (the end "
                     "of section 5.3)",
                     places=[trial.places.handler("append"), *trial.places.leader_setters("next")],
                 )
@@ -216,7 +217,7 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[Finding]:
     if first is None or trial.counts_from_snapshots:
         return
     line, step = next(trial.places.unbounded_decrements(), (None, 0))
-    advice = f"nextIndex must not fall below {first + 1}"
+    advice = f"nextIndex must not fall below {trial.as_sent('prevlogindex', first) + 1}"
     refusals = []
     for calls in by_link(trial.calls_of("append")):
         refusals += [call for call in calls if call.log_differs]
@@ -224,15 +225,16 @@ def next_index_below_1(trial: TrialIndex) -> Iterator[Finding]:
         for call in calls:
             if call.sent.time >= refused and call.previous is not None and call.previous < min(first, 0):
                 yield Finding(
-                    f"server {call.sent.server} sent server {call.sent.to} PrevLogIndex {call.previous} at "
-                    f"{time_of(call.sent)}, after a refusal: {advice}",
+                    f"server {call.sent.server} sent server {call.sent.to} PrevLogIndex "
+                    f"{trial.as_sent('prevlogindex', call.previous)} at {time_of(call.sent)}, after a refusal: "
+                    f"{advice}",
                     places=[line or trial.places.call_site("append")],
                 )
     last = max(refusals, key=answered_at, default=None)
     if line and last and (last.previous or 0) - step < first and any("IndexError" in e for e in trial.errors):
         yield Finding(
-            f"server {last.sent.to} refused PrevLogIndex {last.previous} at {time_of(last.delivered)}, and {line} "
-            f"subtracts {step} from nextIndex: {advice}",
+            f"server {last.sent.to} refused PrevLogIndex {trial.as_sent('prevlogindex', last.previous)} at "
+            f"{time_of(last.delivered)}, and {line} subtracts {step} from nextIndex: {advice}",
             blamed=line,
         )
 

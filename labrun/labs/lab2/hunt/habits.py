@@ -14,9 +14,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
+from labrun.labs.lab2.model.learning import vocabulary_of
 from labrun.labs.lab2.model.likely import snapshot_field
-from labrun.labs.lab2.model.message_fields import Recognised, Vocabulary, kind_of
-from labrun.labs.lab2.model.recognition import recognise
+from labrun.labs.lab2.model.message_fields import Conventions, Recognised, Vocabulary, kind_of
 from labwatch import journal as j
 
 PROBE_SERVERS = 7  # each follower shows two election timeouts
@@ -38,6 +38,7 @@ class Habits:
     timeout: float = 0.8  # s, the longest election timeout
     methods: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by kind of request: the solution's names
     recognised: Mapping[str, Recognised] = field(default_factory=dict)  # by method: what its names do not tell
+    conventions: Conventions = field(default_factory=Conventions)  # such as indices from 0
     unchecked: Sequence[str] = ()  # the rules that did not apply to the probe, with the reasons
     lacks: frozenset[str] = frozenset()  # traits
 
@@ -78,8 +79,10 @@ def probe_for(part: str, requests: Sequence[Step]) -> Scenario:
 
 def measure(events: Sequence[j.Event]) -> Habits:
     """Return the habits that the events of a probe show."""
-    vocabulary = Vocabulary(recognise(events))
-    habits = Habits(methods=_methods(events, vocabulary), recognised=vocabulary.recognised)
+    vocabulary = vocabulary_of(events)
+    habits = Habits(
+        methods=_methods(events, vocabulary), recognised=vocabulary.recognised, conventions=vocabulary.conventions
+    )
     held = _first_note(events, "hold ")
     if held == len(events):
         return habits

@@ -29,7 +29,7 @@ class RaftScenarioTrial(ScenarioTrial):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.situations = Situations(Vocabulary(self.habits.recognised))
+        self.situations = Situations(Vocabulary(self.habits.recognised, conventions=self.habits.conventions))
 
     def _start_journal(self, world: World) -> Journal | None:
         journal = super()._start_journal(world)

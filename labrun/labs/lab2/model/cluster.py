@@ -84,7 +84,12 @@ class RaftCall(Call, kw_only=True):
     @property
     def last(self) -> int:
         """The index of the last entry in AppendEntries, or PrevLogIndex if it has none."""
-        return (self.previous or 0) + len(self.entries)
+        return self.args.last or (self.previous or 0) + len(self.entries)
+
+    @property
+    def acknowledged(self) -> int:
+        """The last index that a success acknowledges: the request's, unless the reply says that less is saved."""
+        return min(self.last, *self.reply.limits) if self.reply.limits else self.last
 
     @property
     def asks_for_vote(self) -> bool:
@@ -159,6 +164,7 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
     ) -> None:
         super().__init__(RaftServer, keeps_calls=keeps_calls)
         self.vocabulary = vocabulary
+        self.conventions = vocabulary.conventions
         self.durable = durable
         self.virtual = virtual
         self.calls_other_methods = False  # whether servers call methods that are not in the paper, except for PreVote

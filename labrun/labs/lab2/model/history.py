@@ -2,8 +2,8 @@
 
     history = History(journal.events)
 
-The values in its messages show the meaning of unknown names (`recognition`). Unlike the facts of a Cluster, the answers
-here include crashed instances, and some are only likely.
+The values in its messages show the meaning of unknown names, and the solution's conventions (`learning`). Unlike the
+facts of a Cluster, the answers here include crashed instances, and some are only likely.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
-from labrun.labs.lab2.model.message_fields import Fields, Vocabulary
-from labrun.labs.lab2.model.recognition import recognise
+from labrun.labs.lab2.model.learning import vocabulary_of
+from labrun.labs.lab2.model.message_fields import Fields
 from labwatch import journal as j
 
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
@@ -31,7 +31,7 @@ class Leadership:
     term: int
     last: float = 0.0  # s, when the last one was sent
     commit: int = 0  # its highest LeaderCommit
-    successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and last index of the message
+    successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and the acknowledged index
 
     def accepted(self, index: int, since: float = 0.0) -> dict[int, float]:
         """By follower: the time (s) of its first reply, from `since` on, that accepts entries up to `index`."""
@@ -46,7 +46,7 @@ class History(Cluster):
     """The events of a trial, by server and by RPC."""
 
     def __init__(self, events: Sequence[j.Event]) -> None:
-        super().__init__(Vocabulary(recognise(events)), keeps_calls=True)
+        super().__init__(vocabulary_of(events), keeps_calls=True)
         self.elections: dict[tuple[int, int, int], list[RaftCall]] = defaultdict(list)  # by instance and term
         self.put: dict[int, dict[int, j.Applied]] = defaultdict(dict)  # by index and server: first command on applyCh
         self.started: dict[tuple[int, int | None], j.Took] = {}  # by server and index: commands that Start accepted
@@ -133,11 +133,20 @@ class History(Cluster):
         return any(self.calls_of("other"))
 
     @functools.cached_property
+    def has_unexplained_successes(self) -> bool:
+        """Whether a field with an unknown meaning may limit what a success acknowledges."""
+        return any(call.reply.unexplained for call in self.calls.values())
+
+    @functools.cached_property
     def replies_are_reordered(self) -> bool:
         return any(
             call.held_back or (call.delivered and call.ended and call.delivered.time - call.ended.time > HELD_REPLY)
             for call in self.calls.values()
         )
+
+    def as_sent(self, name: str, index: int | None) -> int:
+        """Return the value that the solution sends for an index in one of the paper's fields."""
+        return self.conventions.numbering(name).to_value(index or 0)
 
     def calls_of(self, kind: str) -> Iterator[RaftCall]:
         return (call for call in self.calls.values() if call.kind == kind)
@@ -173,11 +182,11 @@ class History(Cluster):
             leader = found.setdefault((server, term), Leadership(server, term))
             leader.last, leader.commit = call.sent.time, max(leader.commit, call.commit)
             if call.yes and call.delivered:
-                leader.successes.append((call.delivered.time, call.sent.to, call.last))
+                leader.successes.append((call.delivered.time, call.sent.to, call.acknowledged))
         return list(found.values())
 
     def counts_from_one(self) -> bool:
-        """Whether PrevLogIndex is known, and is 0 before the first entry, as in the paper, not -1 or 1."""
+        """Whether PrevLogIndex is known, and the indices of messages can be compared with those of Start."""
         first = min((c.previous for c in self.calls_of("append") if c.previous is not None), default=-1)
         return first == 0 and not self.counts_from_snapshots
 

@@ -290,7 +290,7 @@ class _OfLeaders(_Method):
 
         def agree(terms: Column, commands: Column) -> bool:
             return _all_are(int, terms) and all(
-                (index, term) in self.facts.started and _is_command(self.facts.started[index, term], command)
+                (index, term) in self.facts.started and is_command(self.facts.started[index, term], command)
                 for index, term, command in zip(indices, terms, commands, strict=True)
             )
 
@@ -357,7 +357,8 @@ def _examine(kinds: dict[str, str], facts: _Facts) -> dict[str, _Method]:
     return methods
 
 
-def _is_command(started: Any, sent: Any) -> bool:
+def is_command(started: Any, sent: Any) -> bool:
+    """Whether the command in a message may be one that Start has accepted."""
     if isinstance(started, j.Unread):
         return started.matches(sent) is not False
     return bool(started == sent or not (started or sent))  # a zero value is not sent

@@ -24,6 +24,9 @@ Where this conflicts with finding more mistakes, the monitor finds fewer. In par
 (`recognition`). If a field of the paper stays unknown or has another type, the rules that need it are not
 checked. If RequestVote's args have a field that may be a PreVote flag, no rule about RequestVote is checked.
 
+**Conventions.** The rules read messages after `learning` has translated them: indices count as those of Start do, and
+redundant fields of a successful reply do not count as further fields. The next two paragraphs are about these messages.
+
 **Indices.** The rules about logs apply only to solutions that number entries as the lab does: the leader sends each
 command that Start accepted at the index and in the term that Start returned. The rules apply from the first such
 command on, until a leader sends a command at another index or in another term. They also end after a snapshot if a
@@ -35,9 +38,10 @@ apply only if the first message with this field has 0 there.
 - A leader may commit only entries that a majority has acknowledged. For this, every possible acknowledgement counts,
   also a reply to a heartbeat or a snapshot, or one without a Success flag. If a reply sets fields that Figure 2 does
   not have (such as a match index), it may acknowledge all entries that the leader has sent. But a refusal acknowledges
-  only those before PrevLogIndex if a leader has committed entries on the basis of plain successes.
-- A follower must keep the entries that it has acknowledged. For this, only plain successes count: successful replies,
-  without additional fields, to requests with entries. A leader must also have committed an entry on their basis.
+  only those before PrevLogIndex if a leader has committed entries on the basis of successes.
+- A follower must keep the entries that it has acknowledged. For this, only successful replies to requests with entries
+  count, and only up to the index in a field that may say how much is saved. No success may have a field of unknown
+  meaning, and a leader must have committed an entry on the basis of successes.
 
 **Crashes.** Parts 2A and 2B do not require that servers save anything. So without `durable`, the monitor stops at the
 first restart.

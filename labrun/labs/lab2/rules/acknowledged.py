@@ -121,7 +121,8 @@ class Acknowledged:
             known.refusals.append(e)
             is_lasting = len(known.refusals) >= MAX_REFUSALS and e.time > known.refusals[0].time + REACTION_TIME
             if is_lasting or known.handled.number < self._losses[server].number < began.number:
-                self._report(server, known, f"refused PrevLogIndex {previous} from the same leader", e)
+                refused = self._cluster.conventions.quote("prevlogindex", previous)
+                self._report(server, known, f"refused {refused} from the same leader", e)
 
     def see_election(self, term: int, args: Message, e: j.Sent) -> None:
         known, last = self._acknowledged.get(e.server), args.lastlogindex
@@ -132,7 +133,9 @@ class Acknowledged:
             and not self._cluster.calls_other_methods
             and self._leader_term[e.server] == known.term < term
         ):
-            self._report(e.server, known, f"asked for votes with LastLogIndex {last}", e)
+            self._report(
+                e.server, known, f"asked for votes with {self._cluster.conventions.quote('lastlogindex', last)}", e
+            )
 
     def _report(self, server: int, known: _Acknowledgement, action: str, e: j.OfCall) -> None:
         loss = self._losses[server]

@@ -47,6 +47,7 @@ class Applying:
         self._findings = findings
         self._instances: dict[int, _Instance] = defaultdict(_Instance)  # of the running servers
         self._may_have: dict[int, float] = defaultdict(int)  # by server: the highest index that it may ever have had
+        self._replicated: float = 0  # an index that a majority may have had
         self._snapshot_sizes: dict[int, int] = defaultdict(int)  # by server: the bytes of its saved snapshot
 
     def see_start(self, e: j.Start) -> None:
@@ -98,7 +99,8 @@ class Applying:
         first = instance.applied.setdefault(e.index, e)
         if instance.newest is None or e.index > instance.newest.index:
             instance.newest, instance.older_snapshot = e, None
-            self._check_majority(e)
+            if e.index > self._replicated:
+                self._check_majority(e)
         elif instance.older_snapshot is not None:
             self._report_old_snapshot(instance.newest, instance.older_snapshot, e)
         elif first is not e:
@@ -121,10 +123,11 @@ class Applying:
 
         Every server counts that has ever received an entry at this index or a later one, even if it has refused it.
         """
-        n = self._cluster.n
-        holders = [
-            server for server in self._cluster.numbers if server == e.server or self._may_have[server] >= e.index
-        ]
+        n, servers = self._cluster.n, self._cluster.numbers
+        self._replicated = sorted(self._may_have[server] for server in servers)[(n - 1) // 2] if n else 0
+        if e.index <= self._replicated:
+            return
+        holders = [server for server in servers if server == e.server or self._may_have[server] >= e.index]
         entry = next(iter(self._logs.entries[e.index].values()), None)
         if entry is not None and len(holders) <= n // 2 and not self._cluster.calls_other_methods:
             message = (

@@ -65,9 +65,10 @@ class CatchingUp:
         idle_time = MAX_IDLE_TIME if self._cluster.virtual else 2 * MAX_IDLE_TIME
         if series.count >= MAX_HEARTBEATS and e.time >= series.first.time + idle_time:
             answered = "answered" if reply and reply.success else "refused"
+            sent = self._cluster.conventions.quote("prevlogindex", previous)
             text = (
                 f"server {call.sent.to} lacked entry {missing} and {answered} {series.count} heartbeats of server "
-                f"{leader.server} with PrevLogIndex {previous} from {time_of(series.first)} to {time_of(e)}, but got "
+                f"{leader.server} with {sent} from {time_of(series.first)} to {time_of(e)}, but got "
                 "no entries; lower nextIndex after each refusal, and send the entries from there on with each "
                 "heartbeat (Figure 2, Leaders, rule 3)"
             )

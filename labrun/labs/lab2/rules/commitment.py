@@ -11,6 +11,9 @@ from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
 from labwatch import journal as j
 
+COMMIT_RULES = "commitment and saved entries"  # only a commit shows that a success is an acknowledgement
+ADVICE = "send the index of the last committed entry"
+
 
 class Commitment:
     """The entries that followers have acknowledged, and the indices that each instance may consider committed."""
@@ -19,7 +22,8 @@ class Commitment:
         self._cluster = cluster
         self._logs = logs
         self._findings = findings
-        self.trusts_successes: bool | None = None  # whether a plain success is an acknowledgement; None: unknown
+        self.trusts_successes: bool | None = None  # whether a success is an acknowledgement; None: unknown
+        self.successes_say_more = False
         self._trusts_leader_commit: bool | None = None  # whether LeaderCommit counts as the lab does
         self._last_led: dict[int, Leader] = {}  # by server: the last term that it has led since its start
         # By server and incarnation: the highest index that it may know to be committed.
@@ -45,22 +49,24 @@ class Commitment:
             last = (args.prevlogindex or 0) - 1 if is_refusal else leader.last
         self._acknowledge(leader, e, call.sent.to, last)
 
-    def see_success(self, call: RaftCall, last: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
-        """Note a successful reply to AppendEntries. Return whether it certainly acknowledges entries."""
+    def see_success(self, call: RaftCall, index: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
+        """Note a successful reply to AppendEntries. Return whether it certainly acknowledges entries up to `index`."""
         peer = call.sent.to
-        if reply.says_more and self.trusts_successes is not False:
-            self.trusts_successes = False  # the other fields may limit what a success acknowledges
+        self.successes_say_more |= reply.says_more
+        if reply.unexplained and self.trusts_successes is not False:
+            self.trusts_successes = False  # the field may limit what a success acknowledges
             self._findings.skip_logs(
-                "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
-                "set other fields only in refusals"
+                f"saving before a reply, and votes for older logs, because the meaning of {reply.unexplained} in "
+                "successful replies is unknown; set it only in refusals"
             )
         if not call.args.entries or self.trusts_successes is False or self._cluster.calls_other_methods:
             return False  # a handler may answer a heartbeat without checking the log
-        leader.stored[peer] = max(leader.stored.get(peer, 0), last)
-        leader.stored_at.setdefault((peer, last), e.time)
-        majority = _majority(leader.stored, self._cluster.n, leader.server)
-        if majority >= leader.first_entry:
-            leader.surely_committed = majority
+        leader.stored_at.setdefault((peer, index), e.time)
+        if index > leader.stored.get(peer, 0):
+            leader.stored[peer] = index
+            majority = _majority(leader.stored, self._cluster.n, leader.server)
+            if majority >= leader.first_entry:
+                leader.surely_committed = majority
         return True
 
     def _acknowledge(self, leader: Leader, e: j.Delivered, peer: int, index: int) -> None:
@@ -113,12 +119,14 @@ class Commitment:
         if self._trusts_leader_commit is None:
             self._trusts_leader_commit = commit == 0
             if not self._trusts_leader_commit:
-                self._findings.skip_logs(f"commitment, because LeaderCommit is {commit} before anything is committed")
+                self._findings.skip_logs(
+                    f"{COMMIT_RULES}, because LeaderCommit is {commit} before anything is committed; {ADVICE}"
+                )
         if not self._trusts_leader_commit or self._cluster.calls_other_methods:
             return
         if commit > self._logs.highest_index:
             self._trusts_leader_commit = False
-            self._findings.skip_logs("commitment, because LeaderCommit is beyond the end of every log")
+            self._findings.skip_logs(f"{COMMIT_RULES}, because LeaderCommit is beyond the end of every log; {ADVICE}")
             return
         if leader.first_commit is None:
             leader.first_commit = commit
@@ -130,22 +138,23 @@ class Commitment:
 
     def _report_early_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:
         said = f"server {e.server}, leader of term {leader.term},"
+        sent = f"{self._cluster.conventions.quote('leadercommit', commit)} at {time_of(e)}"
         entry = leader.log.get(commit)
         entry_term = entry.term if entry else leader.previous_terms.get(commit)
         counted = next((event for index, event in leader.majorities if index >= commit), None)
         if counted is not None and entry_term is not None and entry_term < leader.term:
             message = (
                 f"{said} committed index {commit}, an entry of term {entry_term}, when a majority had it "
-                f"(LeaderCommit {commit} at {time_of(e)}); only entries of its own term may be committed by counting "
-                "replicas (section 5.4.2, Figure 8)"
+                f"({sent}); only entries of its own term may be committed by counting replicas "
+                "(section 5.4.2, Figure 8)"
             )
             self._logs.report("commits too early", message, counted, e)
             return
         of = f"an entry of term {entry_term}, " if entry_term is not None else ""
         acknowledged = {peer: leader.acknowledged.get(peer, 0) for peer in self._cluster.numbers if peer != e.server}
         message = (
-            f"{said} sent LeaderCommit {commit} at {time_of(e)}, {of}when its followers had acknowledged "
-            f"{acknowledged} (section 5.4.2; Figure 2, Leaders, rule 4)"
+            f"{said} sent {sent}, {of}when its followers had acknowledged {acknowledged} "
+            "(section 5.4.2; Figure 2, Leaders, rule 4)"
         )
         self._logs.report("commits too early", message, entry.sent if entry else e, e)
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labrun.labs.lab2.model.cluster import PAPER_KINDS, Cluster, Leader, RaftCall
+from labrun.labs.lab2.model.cluster import PAPER_KINDS, Leader, RaftCall
+from labrun.labs.lab2.model.learning import LearningCluster
 from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
 from labrun.labs.lab2.rules.acknowledged import Acknowledged
 from labrun.labs.lab2.rules.applying import Applying
@@ -12,7 +13,7 @@ from labrun.labs.lab2.rules.catching_up import CatchingUp
 from labrun.labs.lab2.rules.commitment import Commitment
 from labrun.labs.lab2.rules.elections import Elections
 from labrun.labs.lab2.rules.findings import EXTENDED_RULES, Findings
-from labrun.labs.lab2.rules.logs import Logs
+from labrun.labs.lab2.rules.logs import OTHER_INDICES, Logs
 from labrun.labs.lab2.rules.methods import Methods
 from labrun.labs.lab2.rules.saved_snapshots import SavedSnapshots
 from labrun.labs.lab2.rules.storage import Storage
@@ -24,7 +25,7 @@ from labwatch.findings.finding import Finding
 from labwatch.trial_model import handlers_of
 
 RULES_OF_SUCCESSES = ("vote for an older log", "entry not saved", "loses acknowledged entries")
-"""The rules that assume that a plain success acknowledges the entries of its request."""
+"""The rules that assume that a success acknowledges the entries up to RaftCall.acknowledged."""
 
 
 class Dispatcher:
@@ -33,7 +34,7 @@ class Dispatcher:
     def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool, extended: bool) -> None:
         self.findings = findings = Findings(frozenset() if extended else EXTENDED_RULES)
         self.methods = Methods(vocabulary, findings)
-        self._cluster = cluster = Cluster(vocabulary, keeps_calls=False, durable=durable, virtual=virtual)
+        self.cluster = cluster = LearningCluster(vocabulary, durable=durable, virtual=virtual)
         self.bytes = 0  # of the messages so far
         self._elections = Elections(cluster, findings)
         self._terms = Terms(cluster, findings)
@@ -56,7 +57,7 @@ class Dispatcher:
 
     @property
     def leader(self) -> int | None:
-        return max(self._cluster.leader_of)[1] if self._cluster.leader_of else None
+        return max(self.cluster.leader_of)[1] if self.cluster.leader_of else None
 
     @property
     def unchecked(self) -> list[str]:
@@ -64,7 +65,7 @@ class Dispatcher:
         reasons = [reason for reason, is_for_logs in self.findings.unchecked.items() if has_log or not is_for_logs]
         reasons += self.methods.unknown(has_log)
         if has_log and self._logs.trusts_indices is None and self._logs.has_entries and self.methods.can_read_logs():
-            reasons.append("not checked: logs, because no AppendEntries had an entry at the index that Start returned")
+            reasons.append(f"not checked: {OTHER_INDICES}")
         return reasons
 
     @property
@@ -82,10 +83,10 @@ class Dispatcher:
     # --- servers ---
 
     def _see_begin(self, e: j.Begin) -> None:
-        self._cluster.see_begin(e)
+        self.cluster.see_begin(e)
 
     def _see_group(self, e: j.Group) -> None:
-        self._cluster.see_group(e)
+        self.cluster.see_group(e)
 
     def _see_end(self, e: j.End) -> None:
         self._terms.see_end()
@@ -93,23 +94,23 @@ class Dispatcher:
         self._handlers.clear()
 
     def _see_start(self, e: j.Start) -> None:
-        if e.incarnation > 1 and not self._cluster.durable:
+        if e.incarnation > 1 and not self.cluster.durable:
             reason = "parts 2A and 2B do not require saved state"
             self.findings.skip(f"events after the restart of a server, because {reason}")
             self._handlers.clear()
-        self._cluster.see_start(e)
+        self.cluster.see_start(e)
         self._commitment.see_start(e)
         self._applying.see_start(e)
         self._acknowledged.see_start(e)
         self._timers.see_start(e)
 
     def _see_crash(self, e: j.Crash) -> None:
-        self._cluster.see_crash(e)
+        self.cluster.see_crash(e)
         self._terms.see_crash(e)
 
     def _see_saved(self, e: j.Saved) -> None:
         self._storage.see_saved(e)
-        if self._cluster.is_live(e):
+        if self.cluster.is_live(e):
             self._applying.see_saved(e)
             self._acknowledged.see_saved(e)
             self._saved_snapshots.see_saved(e)
@@ -118,7 +119,7 @@ class Dispatcher:
 
     def _see_sent(self, e: j.Sent) -> None:
         self.bytes += len(e.request.args)
-        call = self._cluster.see_sent(e)
+        call = self.cluster.see_sent(e)
         if call is None:
             return
         method, kind, term, args = call.method, call.known_kind, call.term, call.args
@@ -128,7 +129,7 @@ class Dispatcher:
             name = method.args.name
             self.findings.skip(f"votes, because CandidateId in {name} is not the candidate's index in peers")
         self._terms.see_call(term, e)
-        if call.leader is not None or self._cluster.is_live(e):  # only a live instance leads
+        if call.leader is not None or self.cluster.is_live(e):  # only a live instance leads
             self._timers.see_sent(kind, term, e)
             if call.leader is not None:
                 self._see_request_of_leader(method.args, args, call.leader, e)
@@ -168,7 +169,7 @@ class Dispatcher:
             self._commitment.check_commit(leader, args.leadercommit, e)
 
     def _see_began(self, e: j.Began) -> None:
-        call = self._cluster.see_began(e)
+        call = self.cluster.see_began(e)
         if call is None:
             return
         if call.commit_bound:
@@ -185,8 +186,8 @@ class Dispatcher:
     def _see_ended(self, e: j.Ended) -> None:
         """Only warnings look at replies that may never be delivered, and only at those of live instances."""
         self.bytes += len(e.reply or b"")
-        call = self._cluster.see_ended(e)
-        if call and call.began and e.reply and call.term and self._cluster.is_live(call.began):
+        call = self.cluster.see_ended(e)
+        if call and call.began and e.reply and call.term and self.cluster.is_live(call.began):
             reply = call.reply
             self._terms.see_handled(call, call.began, reply, e)
             self._timers.see_handled(call, call.began, reply)
@@ -196,11 +197,11 @@ class Dispatcher:
                     self._acknowledged.see_success(call, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
-        if call := self._cluster.see_lost(e):
+        if call := self.cluster.see_lost(e):
             self._see_end_of_call(call, None, e)
 
     def _see_end_of_call(self, call: RaftCall, reply: Message | None, e: j.OfCall) -> None:
-        is_live = self._cluster.is_live(e)
+        is_live = self.cluster.is_live(e)
         self._terms.see_end_of_call(call, e, is_live=is_live)
         if is_live:
             self._timers.see_end_of_call(call, reply, e)
@@ -208,7 +209,7 @@ class Dispatcher:
                 self._catching_up.see_end_of_call(call, call.leader, reply, e)
 
     def _see_delivered(self, e: j.Delivered) -> None:
-        call = self._cluster.see_delivered(e)
+        call = self.cluster.see_delivered(e)
         if call is None:
             return
         reply = call.reply
@@ -236,7 +237,7 @@ class Dispatcher:
         voter, candidate = call.sent.to, call.sent.server
         self._elections.see_vote(call, began, e)
         self._commitment.check_vote(call, e)
-        if self._cluster.durable and voter != candidate:
+        if self.cluster.durable and voter != candidate:
             self._storage.check_vote(voter, candidate, call.term, began, e)
 
     def _see_reply_to_leader(
@@ -253,10 +254,11 @@ class Dispatcher:
         self._commitment.see_reply(call, leader, reply, e)
         if not reply.success or last is None:
             return
-        if self._commitment.see_success(call, last, leader, reply, e):
-            self._acknowledged.see_acknowledgement(call, last, e)
-            if self._cluster.durable:
-                self._storage.check_entry(call.sent.to, last, leader, began, e)
+        index = call.acknowledged
+        if self._commitment.see_success(call, index, leader, reply, e):
+            self._acknowledged.see_acknowledgement(call, index, e)
+            if self.cluster.durable:
+                self._storage.check_entry(call.sent.to, index, leader, began, e)
 
     # --- the service ---
 
@@ -264,8 +266,8 @@ class Dispatcher:
         self._terms.see_asked(e)
 
     def _see_said(self, e: j.Said) -> None:
-        self._cluster.see_said(e)
-        if e.term is not None and self._cluster.is_live(e):
+        self.cluster.see_said(e)
+        if e.term is not None and self.cluster.is_live(e):
             if e.leads:
                 self._elections.see_claim(e.term, e)
             else:
@@ -273,21 +275,24 @@ class Dispatcher:
         self._terms.see_said(e)
 
     def _see_took(self, e: j.Took) -> None:
-        self._cluster.see_took(e)
+        self.cluster.see_took(e)
         self._logs.see_took(e)
 
     def _see_applied(self, e: j.Applied) -> None:
-        if self._cluster.is_live(e) and type(e.index) is int:
+        if self.cluster.is_live(e) and type(e.index) is int:
+            self.cluster.see_applied(e)
             self._logs.see_applied(e)
             self._commitment.see_applied(e)
             self._applying.see_applied(e)
+            if self._commitment.successes_say_more and self.cluster.durable:
+                self._storage.check_applied(e)
 
     def _see_made_snapshot(self, e: j.MadeSnapshot) -> None:
-        self._cluster.see_made_snapshot(e)
+        self.cluster.see_made_snapshot(e)
         if type(e.index) is int:
             self._saved_snapshots.see_made(e)
 
     def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        self._cluster.see_applied_snapshot(e)
-        if type(e.index) is int and self._cluster.is_live(e):
+        self.cluster.see_applied_snapshot(e)
+        if type(e.index) is int and self.cluster.is_live(e):
             self._applying.see_applied_snapshot(e)

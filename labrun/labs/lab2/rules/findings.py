@@ -14,6 +14,8 @@ EXTENDED_RULES = frozenset(
         "follower stays behind",
         "constant election timeout",
         "older snapshot saved",
+        "commits an unsaved entry",
+        "refusal without the term",
     }
 )
 """The rules and kinds of warnings that cost points only if a policy asks for it. Add each new one here."""
@@ -34,6 +36,7 @@ VARIABLES: dict[str, tuple[str, ...]] = {
     "loses acknowledged entries": ("log", "base"),
     "applies again": ("applied", "commit"),
     "entry not saved": ("log",),
+    "commits an unsaved entry": ("log", "commit", "match"),
     "overwrites its log": ("log", "role"),
     "two commands": ("log",),
     "leader lacks a committed entry": ("role", "log", "commit"),

@@ -14,6 +14,12 @@ from labrun.labs.lab2.model.message_fields import Fields, Message
 from labrun.labs.lab2.rules.findings import Findings
 from labwatch import journal as j
 
+LOG_RULES = "logs, commitment and saved entries"
+OTHER_INDICES = (
+    f"{LOG_RULES}, because commands are not sent at the index and term that Start returned; number entries as Start "
+    "does"
+)
+
 
 class Logs:
     """The entries that leaders have sent, and whether the solution numbers them as the lab does."""
@@ -43,13 +49,16 @@ class Logs:
             self.trusts_last_log_index = args.lastlogindex == 0
             if not self.trusts_last_log_index:
                 self._findings.skip_logs(
-                    f"logs of candidates, because LastLogIndex is {args.lastlogindex} in an empty log"
+                    f"logs of candidates, because LastLogIndex is {args.lastlogindex} in an empty log; send the "
+                    "index of the last entry"
                 )
 
     def see_append(self, args: Message, fields: Fields, leader: Leader, e: j.Sent) -> None:
         if fields.own and (name := fields.offset(args, any(self._cluster.snapshot_of.values()))):
             self.trusts_indices = False
-            self._findings.skip_logs(f"logs after a snapshot, because indices may count from {name} in {fields.name}")
+            self._findings.skip_logs(
+                f"{LOG_RULES} after a snapshot, because indices may count from {name} in {fields.name}; remove it"
+            )
         if args.prevlogindex is None or args.last is None:
             return
         leader.last = max(leader.last, args.last)
@@ -106,9 +115,7 @@ class Logs:
             return
         self.trusts_indices = same and entry.term == term
         if not self.trusts_indices:
-            self._findings.skip_logs(
-                "logs, because leaders do not send commands at the index and in the term that Start returned"
-            )
+            self._findings.skip_logs(OTHER_INDICES)
 
     def _check_append_only(self, leader: Leader, index: int, known: Entry, entry: Entry) -> None:
         """5.3, Figure 3, Leader Append-Only: a leader "never overwrites or deletes entries in its log"."""

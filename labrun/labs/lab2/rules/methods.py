@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from labrpc.harness.wording import joined
 from labrun.labs.lab2.model.message_fields import SPELT, Fields, Method, Vocabulary
 from labrun.labs.lab2.rules.findings import Findings
+from labrun.labs.lab2.rules.logs import LOG_RULES
 
 MAX_NAME = 60  # characters of a method in a message
 
@@ -29,6 +31,8 @@ RULES_OF_LOG_FIELDS = {
 }
 """The rules that need each field. Those about logs matter only in a trial in which Start has accepted a command."""
 
+NEEDED_FOR_SAVING = ("prevlogindex", "entries", "leadercommit", "success")  # for the rule that entries are saved
+
 
 class Methods:
     def __init__(self, vocabulary: Vocabulary, findings: Findings) -> None:
@@ -47,7 +51,7 @@ class Methods:
             self._note_missing_fields(method.reply, f"{kind} reply")
         if args.has("entries") and (args.entry is None or args.entry.missing):
             self._findings.skip_logs(
-                f"the contents of logs, because Term and Command are not recognised in the entries of {args.name}; "
+                f"{LOG_RULES}, because Term and Command are not recognised in the entries of {args.name}; "
                 "use a dataclass with these fields"
             )
         if kind == "vote" and args.kind != "vote" and not args.missing:
@@ -65,7 +69,10 @@ class Methods:
         always = dict.fromkeys(RULES_OF_FIELDS | RULES_OF_LOG_FIELDS, "votes") if may_be_prevote else RULES_OF_FIELDS
         for rules_of, skip in ((always, self._findings.skip), (for_logs, self._findings.skip_logs)):
             if missing := [name for name in fields.missing if (kind, name) in rules_of]:
-                rules = " and ".join(dict.fromkeys(rules_of[kind, name] for name in missing))
+                named = list(dict.fromkeys(rules_of[kind, name] for name in missing))
+                if any(name in NEEDED_FOR_SAVING for name in missing):
+                    named.append("saved entries")
+                rules = joined(named)
                 names = " or ".join(SPELT.get(name, name.capitalize()) for name in missing)
                 advice = "use this name" if len(missing) == 1 else "use these names"
                 skip(f"{rules}, because no field of {fields.name} is recognised as {names}; {advice}")

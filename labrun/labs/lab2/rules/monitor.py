@@ -1,4 +1,4 @@
-"""Check a trial with the names that its messages have turned out to use."""
+"""Check a trial with the names and conventions that its messages have turned out to use."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from labrun.labs.lab2.rules.dispatcher import Dispatcher
 from labwatch import journal as j
 from labwatch.findings.finding import HINT, Broken, Finding
 
+STRIDE = 200  # events after which the monitor looks for new conventions, so that it has few events to check again
+
 
 class Monitor:
     """Checks the rules on one trial.
@@ -19,10 +21,12 @@ class Monitor:
     durable   whether servers must survive crashes with their state (parts 2C and 2D)
     virtual   whether the trial ran in virtual time. In real time, threads on a busy machine can need longer than
               REACTION_TIME
-    extended  if false, check as earlier releases did: without EXTENDED_RULES, and only with the names that they knew
+    extended  if false, check as earlier releases did: without EXTENDED_RULES and conventions, and only with the
+              names that they knew
 
-    The values in a trial can show the meaning of a method or field with an unknown name. So the monitor keeps the
-    events, as many as a journal does, and checks them again when it has recognised something else.
+    The values in a trial can show the meaning of a method or field with an unknown name, and the solution's
+    conventions. So the monitor keeps the events, as many as a journal does, and checks them again when it has learned
+    something else.
     """
 
     def __init__(self, *, durable: bool, virtual: bool, extended: bool = True) -> None:
@@ -35,12 +39,26 @@ class Monitor:
     def see(self, events: Iterable[j.Event]) -> None:
         """Check the next events. The monitor needs all events of its kinds, in their order."""
         new = list(events)
-        self._dispatcher.see(new)
-        if self._events is not None:
-            self._events += new
-            if len(self._events) > j.RING or self._dispatcher.bytes > j.MAX_BYTES:
-                self._checked()
-                self._events = None
+        if self._events is None:
+            self._dispatcher.see(new)
+            return
+        for start in range(0, len(new), STRIDE):
+            stride = new[start : start + STRIDE]
+            self._dispatcher.see(stride)
+            self._events += stride
+            self._adopt_conventions(self._events)
+        if len(self._events) > j.RING or self._dispatcher.bytes > j.MAX_BYTES:
+            self._checked()
+            self._events = None
+
+    def _adopt_conventions(self, events: list[j.Event]) -> None:
+        vocabulary, learned = self._dispatcher.methods.vocabulary, self._dispatcher.cluster.learned()
+        if learned != vocabulary.conventions:
+            self._check_again(events, Vocabulary(vocabulary.recognised, conventions=learned))
+
+    def _check_again(self, events: list[j.Event], vocabulary: Vocabulary) -> None:
+        self._dispatcher = Dispatcher(vocabulary, **self._how)
+        self._dispatcher.see(events)
 
     def _checked(self) -> Dispatcher:
         """Return the rules, after they have seen all events with the names that these events show."""
@@ -48,8 +66,8 @@ class Monitor:
         if events and len(events) > self._examined and (methods.have_unknown_names or methods.vocabulary.recognised):
             self._examined, recognised = len(events), recognise(events)
             if recognised != methods.vocabulary.recognised:
-                self._dispatcher = Dispatcher(Vocabulary(recognised), **self._how)
-                self._dispatcher.see(events)
+                self._check_again(events, Vocabulary(recognised, conventions=methods.vocabulary.conventions))
+                self._adopt_conventions(events)
         return self._dispatcher
 
     @property

@@ -67,3 +67,28 @@ class Storage:
                 "RPCs)"
             )
             self._logs.report("entry not saved", message, began, *self._context(server), e)
+
+    def check_applied(self, e: j.Applied) -> None:
+        """5.3: "Raft guarantees that committed entries are durable".
+
+        If successes say more than the paper's, a follower may save after its reply. However the replies tell that, a
+        majority must have saved an entry before it is committed. A leader counts as having saved its own entries.
+        """
+        entries, cluster = self._logs.entries[e.index].values(), self._cluster
+        if not entries or cluster.calls_other_methods:
+            return
+        first = next(iter(entries)).sent
+        savers = [
+            server
+            for server in cluster.numbers
+            if self._has_saved_since(server, first.number)
+            or cluster.snapshot_of[server] >= e.index
+            or any((entry.term, server) in cluster.leader_of for entry in entries)
+        ]
+        if len(savers) <= cluster.n // 2:
+            message = (
+                f"server {e.server} applied entry {e.index} at {time_of(e)}, when at most {len(savers)} of {cluster.n} "
+                f"servers, {savers}, had saved it (section 5.3; Figure 2, State: the log is persistent)"
+            )
+            question = "does the leader count only the entries that a follower has saved?"
+            self._logs.report("commits an unsaved entry", message, first, e, question=question)

@@ -21,6 +21,8 @@ class Terms:
         self._terms: dict[int, tuple[int, j.Delivered]] = {}  # by server: the highest term in its replies, that reply
         self._kinds_with_terms: set[str] = set()  # of requests, if a reply to one had a term
         self._missing_terms: dict[str, str] = {}  # by kind of request: a reply that should have had a term
+        self._shown: dict[int, tuple[int, j.OfCall]] = {}  # by running server: its highest term, and the first sign
+        self._silent_refusals: dict[str, tuple[str, j.Began, j.Delivered]] = {}  # by kind of request: the first one
         self._state_calls: dict[tuple[int, int], list[float]] = defaultdict(list)  # by instance: times of GetState
         self._unadopted: dict[tuple[int, int, int], j.Ended] = {}  # by instance and term: first reply with an older one
         self._first_replies: dict[int, tuple[RaftCall, int, j.Delivered]] = {}  # by candidate: with the reply's term
@@ -29,6 +31,7 @@ class Terms:
     def see_crash(self, e: j.Crash) -> None:
         self._newer_terms.see_crash(e)
         self._first_replies.pop(e.server, None)
+        self._shown.pop(e.server, None)
 
     def see_end_of_call(self, call: RaftCall, e: j.OfCall, *, is_live: bool) -> None:
         self._newer_terms.see_end_of_call(call.sent, e)
@@ -43,6 +46,8 @@ class Terms:
         term = reply.term if reply.term and reply.term > 0 else 0
         if term > call.term and (reply.votegranted or reply.success):
             self._check_refusal(call, began, term)
+        if term <= call.term and not (reply.votegranted or reply.success):
+            self._see_refusal(call, began, reply, e)
         if not term and call.newer_term:
             self._see_missing_term(call, e)
         elif term != call.term or reply.votegranted or reply.success:  # a refusal may repeat the request's term
@@ -69,6 +74,8 @@ class Terms:
             self._findings.report("older term", message, earlier, e)
         if term > before:
             self._terms[server] = term, e
+        if (term > before or server not in self._shown) and self._cluster.is_live(began):
+            self._see_own_term(server, term, e)
         # A leader may ignore replies to requests from before its election.
         if term > call.term > 0 and call.known_kind != "vote" and call.term == self._cluster.term_sent[e.server]:
             self._newer_terms.see_reply(term, call.sent, (other.sent for other in self._cluster.open_calls.values()), e)
@@ -109,6 +116,7 @@ class Terms:
         A candidate may ignore late replies, and all replies after its election is decided. It may also look at none
         until all Calls have ended. So only a prompt first reply counts.
         """
+        self._see_own_term(e.server, term, e)
         if e.server not in self._first_replies or not self._cluster.virtual:
             return
         call, newer, reply = self._first_replies[e.server]
@@ -134,6 +142,28 @@ class Terms:
                 f"term {call.term} with Term 0 at {time_of(e)}"
             )
 
+    def _see_own_term(self, server: int, term: int, e: j.OfCall) -> None:
+        if server not in self._shown or term > self._shown[server][0]:
+            self._shown[server] = term, e
+
+    def _see_refusal(self, call: RaftCall, began: j.Began, reply: Message, e: j.Delivered) -> None:
+        """Figure 2, Results: a refusal has "currentTerm, for leader to update itself". This one has no newer term.
+
+        A further field may have the term, a request with an identifier may get its first reply again, and a handler
+        that has waited long may give up with an empty reply.
+        """
+        term, since = self._shown.get(began.server, (0, e))
+        if term <= call.term or since.number > began.number or call.known_kind in self._silent_refusals:
+            return
+        may_have_term = any(type(value) is dict or (type(value) is int and value >= term) for value in reply.own)
+        has_waited = call.ended is None or call.ended.time > began.time + MAX_REPLY_TIME
+        if reply.term is not None and not (may_have_term or call.args.says_more or has_waited):
+            text = (
+                f"server {began.server} was in term {term} at {time_of(since)}, and refused a "
+                f"{call.sent.request.method} of term {call.term} with Term {reply.term} at {time_of(began)}"
+            )
+            self._silent_refusals[call.known_kind] = text, began, e
+
     def see_end(self) -> None:
         advice = "return the current term, so that an old leader or candidate steps down (Figure 2, Results)"
         for kind, text in self._missing_terms.items():
@@ -141,6 +171,10 @@ class Terms:
                 self._findings.hint("no term in replies", f"{text}, as all servers do in every reply; {advice}")
             elif kind not in self._kinds_with_terms:
                 self._findings.warn("no term in replies", f"{text}, as in every reply to this method; {advice}")
+        for kind, (text, *events) in self._silent_refusals.items():
+            if kind in self._kinds_with_terms:
+                question = "does the handler set the reply's term before each `return`?"
+                self._findings.warn("refusal without the term", f"{text}; {advice}", *events, question=question)
 
     def see_asked(self, e: j.Asked) -> None:
         self._state_calls[e.server, e.incarnation].append(e.time)

@@ -12,6 +12,7 @@ from typing import Any
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
+from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER, Numbering
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Roles
 from labrun.labs.lab2.steps.log_indices import log_tracks
 from labrun.labs.lab2.steps.match_index import acknowledged_by
@@ -21,6 +22,7 @@ from labwatch.findings.track import Track, by_key
 from labwatch.messages import plainly
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
+from labwatch.state.values import Value
 
 MIN_AGREEMENT = 0.9
 
@@ -37,9 +39,11 @@ def confirmed_instances(state: StateIndex[RaftCall], history: History, variables
         return []
     _assign(instances, "term", terms)
     _assign(instances, "vote", _confirm(instances, variables["vote"], _is_vote))
-    _assign(instances, "commit", _numbers(_confirm(instances, variables["commit"], _is_commit)))
+    of_commit = _numbering(instances, variables["commit"], _is_commit, "leadercommit")
+    _assign(instances, "commit", _numbers(_confirm(instances, variables["commit"], _is_commit, numbering=of_commit)))
     _assign(instances, "log", log_tracks(instances))
-    _assign(instances, "match", _confirm_match(instances, variables))
+    of_match = _numbering(instances, variables["match"], _is_acknowledged, "prevlogindex")
+    _assign(instances, "match", _confirm_match(instances, variables, of_match))
     snapshots = (_confirm(instances, field, _is_snapshot, least=1) for field in _fields_of_bytes(state))
     _assign(instances, "snapshot", next(filter(None, snapshots), []))
     roles = _roles(instances, variables["role"])
@@ -47,6 +51,7 @@ def confirmed_instances(state: StateIndex[RaftCall], history: History, variables
     _assign(instances, "role", tracks)
     for instance in instances:
         instance.others, instance.roles = instances, roles if tracks else None
+        instance.match_numbering = of_match
     return instances
 
 
@@ -57,14 +62,45 @@ def _assign(instances: Sequence[Instance], name: str, tracks: Sequence[Track[Any
 
 
 def _confirm(
-    instances: Sequence[Instance], field: Variable, test: Test, least: float = MIN_AGREEMENT
+    instances: Sequence[Instance],
+    field: Variable,
+    test: Test,
+    least: float = MIN_AGREEMENT,
+    numbering: Numbering = AS_IN_THE_PAPER,
 ) -> list[Track[Any]]:
     """Return a field's track for each instance, or [] if the field fails the test."""
-    tracks: list[Track[Any]] = [Track(instance.state, instance.owner, [field]) for instance in instances]
+    tracks = [_track(instance, field, numbering) for instance in instances]
     if not field or not all(track.is_exact for track in tracks):
         return []
     results = [fits for instance, track in zip(instances, tracks, strict=True) for fits in test(instance, track)]
     return tracks if results and sum(results) >= least * len(results) else []
+
+
+def _track(instance: Instance, field: Variable, numbering: Numbering) -> Track[Any]:
+    """Return the track of a field whose numbers, also those in a list or dict, count in this way."""
+
+    def as_indices(value: Value) -> Value:
+        if isinstance(value, tuple):
+            return tuple(map(as_indices, value))
+        if isinstance(value, dict):
+            return {key: as_indices(item) for key, item in value.items()}
+        return numbering.to_index(value) if type(value) is int else value
+
+    if numbering == AS_IN_THE_PAPER:
+        return Track(instance.state, instance.owner, [field])
+    return Track(instance.state, instance.owner, [field], as_indices)
+
+
+def _numbering(instances: Sequence[Instance], field: Variable, test: Test, name: str) -> Numbering:
+    """A field counts as `name` does in messages, or as Start does. In doubt, the lower indices accuse no server."""
+    of_messages = instances[0].history.conventions.numbering(name)
+    if of_messages.shift == 0:
+        return of_messages
+
+    def score(numbering: Numbering) -> tuple[int, int]:
+        return sum(sum(test(each, _track(each, field, numbering))) for each in instances), -numbering.shift
+
+    return max(of_messages, AS_IN_THE_PAPER, key=score)
 
 
 def _numbers(tracks: list[Track[Any]]) -> list[Track[Any]]:
@@ -113,24 +149,22 @@ def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     return (commit in track.until(sent) for commit, sent in firsts.items())
 
 
-def _confirm_match(instances: Sequence[Instance], variables: Variables) -> list[Track[Any]]:
+def _confirm_match(instances: Sequence[Instance], variables: Variables, numbering: Numbering) -> list[Track[Any]]:
     """A wrong matchIndex is wrong after many replies. So a field with its name only has to count as the messages do.
 
     A field for PrevLogIndex behaves much like matchIndex, so without that name, another field must be nextIndex.
     """
     field = variables["match"]
     is_named = field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1]))
-    if is_named and (tracks := _confirm(instances, field, _counts_like_messages, least=1)):
+    if is_named and (tracks := _confirm(instances, field, _counts_like_messages, 1, numbering)):
         return tracks
-    return _confirm(instances, field, _is_acknowledged, least=0.6) if is_named or variables["next"] else []
+    return _confirm(instances, field, _is_acknowledged, 0.6, numbering) if is_named or variables["next"] else []
 
 
 def _counts_like_messages(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     """No index is above the highest one that the server ever sends, or that Start returns."""
-    history = instance.history
-    before_first = min((call.previous or 0 for call in history.calls_of("append")), default=0)  # 0, or -1
     indices = [call.args.lastincludedindex or call.last for call in instance.sent]
-    indices += [(took.index or 0) + before_first for took in history.accepted if took.server == instance.me]
+    indices += [took.index or 0 for took in instance.history.accepted if took.server == instance.me]
     highest = max(indices, default=0)
     return (peer is not None and index <= highest for _, peer, index in _rises(instance, track))
 

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
+from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER
 from labrun.labs.lab2.variables import Variables
 from labwatch import journal as j
 from labwatch.findings.state_index import MAX_STEP, StateIndex, Step
@@ -46,7 +47,7 @@ class Roles(NamedTuple):
 
 @dataclass(frozen=True)
 class Log:
-    """The items of a log, with the indices of the messages. The first item may only stand for the snapshot."""
+    """The items of a log, with the indices of Start. The first item may only stand for the snapshot."""
 
     last: int
     items: Sequence[Value]
@@ -98,6 +99,7 @@ class Instance:
         self.log: Track[Log | None] = unknown
         self.snapshot: Track[Value] = unknown
         self.roles: Roles | None = None
+        self.match_numbering = AS_IN_THE_PAPER  # of the field; the tracks have the indices of Start
 
     def _add(self, call: RaftCall) -> None:
         if self._is_own(call.sent):

@@ -47,10 +47,12 @@ def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterat
         return
     won = server.role.last_change(sent) if set_in < term else edit.change
     source = f", from term {set_in}" if set_in < term else ""
+    value = server.match_numbering.to_value
     yield WrongStep(
         "matchIndex not reset",
-        f"{server} began to lead term {term} at {time_of(sent)} with matchIndex {index} for server {peer}{source}",
-        "does a new leader set matchIndex to 0?",
+        f"{server} began to lead term {term} at {time_of(sent)} with matchIndex {value(index)} for server "
+        f"{peer}{source}",
+        f"does a new leader set matchIndex to {value(0)}?",
         event=sent,
         change=won,
         line=server.line_of(sent),
@@ -81,10 +83,11 @@ def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> It
     if call and call.term < term:
         question = f"the reply belongs to a request of term {call.term}; are such replies dropped?"
     acknowledged = max(acknowledged_by(server, peer, term, event), default=0)
+    value = server.match_numbering.to_value
     yield WrongStep(
         "matchIndex too high",
-        f"{server} set matchIndex of server {peer} to {index} at {change.time:.3f} s, but had its acknowledgement "
-        f"only up to {acknowledged} in term {term}",
+        f"{server} set matchIndex of server {peer} to {value(index)} at {change.time:.3f} s, but had its "
+        f"acknowledgement only up to {value(acknowledged)} in term {term}",
         question,
         event=event,
         change=change,
@@ -114,7 +117,8 @@ def _known(server: Instance, peer: int, term: int, event: j.Event) -> float:
         if call.kind == "install" and call.args.lastincludedindex is None:
             return math.inf
         sent = call.reply.sent or {}
-        indices += [value for name, _ in call.method.reply.own if type(value := sent.get(name)) is int]
+        numbers = (value for name, _ in call.method.reply.own if type(value := sent.get(name)) is int)
+        indices += map(server.match_numbering.to_index, numbers)
     return max(indices)
 
 

@@ -48,9 +48,9 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
 def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
     """A follower saves entries before it acknowledges them, and a leader before it counts its own copy."""
     uses: list[tuple[j.Event, int, str]] = []
-    if not _successes_say_more(server):
+    if not server.history.has_unexplained_successes:
         accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
-        uses += [(ended, call.last, "acknowledged") for call, _, ended in accepted if call.entries]
+        uses += [(ended, call.acknowledged, "acknowledged") for call, _, ended in accepted if call.entries]
     for edit in server.commit.edits:
         event, term = _event_after(edit.change), server.term.after(edit.change)
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
@@ -121,12 +121,6 @@ def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:
     """The number of followers that have acknowledged an index to a leader."""
     peers = (peer for peer in range(server.history.n) if peer != server.me)
     return sum(max(acknowledged_by(server, peer, term, event), default=0) >= index for peer in peers)
-
-
-def _successes_say_more(server: Instance) -> bool:
-    """Whether successful replies differ in a field that the paper lacks, which may say how much is saved."""
-    calls = (e.call for other in server.others for e in other.handled if e.call.reply.success)
-    return len({repr([(call.reply.sent or {}).get(name) for name, _ in call.method.reply.own]) for call in calls}) > 1
 
 
 def _is_saved_ahead(server: Instance, change: Change, track_of: Callable[[Instance], Track[Any]]) -> bool:

@@ -6,7 +6,7 @@ The log is the list that grows in Start, votedFor the field that gets the candid
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterator
+from collections.abc import Iterator
 
 from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -24,7 +24,7 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
     putting = {(put.origin.ident, put.index) for put in puts_in(state.recording)}
     for step in state.steps:
         for change in step.changes:
-            for name, fits in _evidence(step, change, history.elections):
+            for name, fits in _evidence(step, change, history):
                 scores[name][change.variable] += 1 if fits else -1
             if type(change.new) is int and len(change.path) == len(change.variable):
                 scores["applied"][change.variable] += 1 if (change.origin.ident, change.new) in putting else -1
@@ -35,9 +35,7 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 
-def _evidence(
-    step: Step[RaftCall], change: Change, elections: Container[tuple[int, int, int]]
-) -> Iterator[tuple[Name, bool]]:
+def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
     request, answered, new = step.handling, step.answered, change.new
     grows = change.start is not None and len(new) > len(change.old)
@@ -52,14 +50,16 @@ def _evidence(
         return
     if step.is_in("Snapshot"):
         yield "base", type(change.old) is int and new > change.old
-    if (step.owner.server, step.owner.incarnation, new) in elections and not request and change.old == new - 1:
+    if (step.owner.server, step.owner.incarnation, new) in history.elections and not request and change.old == new - 1:
         yield "term", True
     if request:
         yield "term", new == request.term
     if request and request.kind == "vote" and request.reply.votegranted and new >= 0:
         yield "vote", new == request.sent.server
     if request and request.kind == "append":
-        yield "commit", new == min(request.commit, request.last) or new == request.commit
+        index = history.conventions.numbering("leadercommit").to_index(new)
+        yield "commit", index in (min(request.commit, request.last), request.commit)
     if answered and answered.kind == "append" and answered.yes and Key(answered.sent.to) in change.path:
-        yield "next", new == answered.last + 1
-        yield "match", new == answered.last
+        index = history.conventions.numbering("prevlogindex").to_index(new)
+        yield "next", index == answered.last + 1
+        yield "match", index == answered.acknowledged

@@ -85,7 +85,7 @@ def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str)
     )
     assert result.ret == pytest.ExitCode.OK
     assert [line for line in result.outlines if "not checked" in line] == [
-        "paper: not checked: commitment, because no field of AppendEntriesArgs is recognised as LeaderCommit; use this name"
+        "paper: not checked: commitment and saved entries, because no field of AppendEntriesArgs is recognised as LeaderCommit; use this name"
     ]
 
 

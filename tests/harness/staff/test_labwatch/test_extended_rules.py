@@ -263,6 +263,8 @@ GALLERY = {
     "applies again": ("lowers_its_commit_index", "TestUnreliableAgree2C", 1),
     "follower stays behind": ("ignores_refused_heartbeats", "TestFailAgree2B", 1),
     "constant election timeout": ("draws_its_timeout_once", "TestManyElections2A", 1),
+    "refusal without the term": ("../student_mistakes/refuses_without_its_term", "TestReElection2A", 2),
+    "commits an unsaved entry": ("../student_mistakes/counts_unsaved_entries", "TestPersist12C", 1),
 }
 
 

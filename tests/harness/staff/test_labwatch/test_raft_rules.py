@@ -459,22 +459,18 @@ def test_new_leader_may_overwrite_a_log(led_trial: FakeTrial) -> None:
     assert not led_trial.broken
 
 
-@pytest.mark.parametrize(
-    ("index", "command", "why"),
-    [
-        (0, "a", "because no AppendEntries had an entry at the index that Start returned"),
-        (1, "b", "because leaders do not send commands at the index and in the term that Start returned"),
-        (2, "a", "because no AppendEntries had an entry at the index that Start returned"),
-    ],
-)
-def test_log_with_other_indices_is_not_checked(index: int, command: str, why: str) -> None:
+@pytest.mark.parametrize(("index", "command"), [(0, "a"), (1, "b"), (2, "a")])
+def test_log_with_other_indices_is_not_checked(index: int, command: str) -> None:
     trial = FakeTrial()
     trial.append(0, 1, 1)
     trial.offer(0, command, index, 1)
     trial.append(0, 1, 1, entries="1a")
     trial.append(1, 2, 3, entries="1x")
     assert not trial.broken
-    assert trial.monitor.unchecked == [f"not checked: logs, {why}"]
+    assert trial.monitor.unchecked == [
+        "not checked: logs, commitment and saved entries, because commands are not sent at the index and term that "
+        "Start returned; number entries as Start does"
+    ]
 
 
 def test_start_may_return_after_its_entry_was_sent(trial: FakeTrial) -> None:
@@ -501,7 +497,8 @@ def test_previous_index_may_count_from_the_snapshot(led_trial: FakeTrial, leader
     led_trial.call(leader, 1, args, PlainReply(1 + leader, True), method="AppendEntries")
     assert not led_trial.broken
     assert led_trial.monitor.unchecked == [
-        "not checked: logs after a snapshot, because indices may count from Base in AppendEntriesAfterSnapshot"
+        "not checked: logs, commitment and saved entries after a snapshot, because indices may count from Base in "
+        "AppendEntriesAfterSnapshot; remove it"
     ]
 
 
@@ -834,8 +831,8 @@ def test_refusal_may_name_an_entry_that_the_follower_has(led_trial: FakeTrial) -
 @pytest.mark.parametrize(
     ("commit", "why"),
     [
-        (1, "not checked: commitment, because LeaderCommit is 1 before anything is committed"),
-        (0, "not checked: commitment, because LeaderCommit is beyond the end of every log"),
+        (1, "LeaderCommit is 1 before anything is committed"),
+        (0, "LeaderCommit is beyond the end of every log"),
     ],
 )
 def test_unusual_leader_commit_disables_commit_checks(commit: int, why: str) -> None:
@@ -845,7 +842,9 @@ def test_unusual_leader_commit_disables_commit_checks(commit: int, why: str) -> 
     trial.append(0, 1, 1, entries="1a", commit=commit)
     trial.append(0, 1, 1, commit=2)
     assert not trial.broken
-    assert trial.monitor.unchecked == [why]
+    assert trial.monitor.unchecked == [
+        f"not checked: commitment and saved entries, because {why}; send the index of the last committed entry"
+    ]
 
 
 def test_additional_rpc_method_disables_commit_checks(led_trial: FakeTrial) -> None:
@@ -1036,8 +1035,8 @@ def test_missing_log_fields_are_reported_only_with_a_log(trial: FakeTrial) -> No
     assert trial.monitor.unchecked == []
     trial.offer(0, "a", 1, 1)
     assert trial.monitor.unchecked == [
-        "not checked: logs and commitment, because no field of AppendEntriesArgs is recognised as PrevLogIndex or "
-        "PrevLogTerm or Entries or LeaderCommit; use these names"
+        "not checked: logs, commitment and saved entries, because no field of AppendEntriesArgs is recognised as "
+        "PrevLogIndex or PrevLogTerm or Entries or LeaderCommit; use these names"
     ]
 
 
@@ -1052,7 +1051,7 @@ def test_logs_without_previous_index_have_one_reason(trial: FakeTrial) -> None:
             sender, 2, args(1 + sender, sender, 0, 0, [LogEntry(1, "a")]), PlainReply(1, True), method="AppendEntries"
         )
     assert trial.monitor.unchecked == [
-        "not checked: logs, because no field of AppendArgs is recognised as PrevLogIndex; use this name"
+        "not checked: logs and saved entries, because no field of AppendArgs is recognised as PrevLogIndex; use this name"
     ]
 
 
@@ -1266,8 +1265,6 @@ def test_variant_of_reference_raft_breaks_no_rule(tmp_path: Path, variant: str, 
 UNCHECKED = {
     "prevote_by_flag": "votes, because RequestVoteArgs has PreVote, which is not in Figure 2; remove it, or send "
     "PreVotes by a method PreVote",
-    "group_commit": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
-    "set other fields only in refusals",
 }
 
 
@@ -1285,8 +1282,7 @@ UNCHECKED = {
 def test_correct_raft_with_extensions_breaks_no_rule(test: str, name: str) -> None:
     run = observe_trial(RIGHT / f"{name}.py", test, seed=1)
     assert (run.failure, run.monitor.broken, run.monitor.warnings) == (None, [], [])
-    is_checked = name not in UNCHECKED or (name, test[-2:]) == ("group_commit", "2A")
-    assert run.monitor.unchecked == ([] if is_checked else [f"not checked: {UNCHECKED[name]}"])
+    assert run.monitor.unchecked == ([f"not checked: {UNCHECKED[name]}"] if name in UNCHECKED else [])
 
 
 @pytest.mark.filterwarnings("ignore")

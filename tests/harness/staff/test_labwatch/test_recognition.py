@@ -181,7 +181,7 @@ def test_two_fields_that_may_both_be_the_commit_index_are_not_recognised() -> No
     extra = {"AppendEntries": {"x": lambda args, sent: min(args["LeaderCommit"] * 2, 6)}}
     monitor = checked(replace(TERSE, extra=extra).rename(recorded(REFERENCE, "TestPersist12C")))
     assert monitor.unchecked == [
-        "not checked: commitment, because no field of Appendentries is recognised as LeaderCommit; use this name"
+        "not checked: commitment and saved entries, because no field of Appendentries is recognised as LeaderCommit; use this name"
     ]
 
 

@@ -34,11 +34,6 @@ WITH_RACES = {"TestManyElections2A", "TestRejoin2B", "TestUnreliableChurn2C", "T
 QUICK = {*ISOLATED, "TestManyElections2A", "TestRejoin2B", "TestPersist12C", "TestSnapshotInstallUnreliable2D"}
 REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has the steps of TestUnreliableChurn2C
 
-UNCHECKED = {  # the rules about logs that do not apply to a style
-    "events": "votes for older logs and saved entries, because successful replies have more fields than in Figure 2; "
-    "set other fields only in refusals",
-}
-
 
 @pytest.fixture(autouse=True, scope="module")
 def close_fork_servers() -> Iterator[None]:
@@ -64,6 +59,4 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     assert trial.findings.busy_loop is None
     assert trial.rules is not None
     assert trial.rules.warnings == {}
-    has_logs = not test.endswith("2A")
-    unchecked = [f"not checked: {UNCHECKED[raft.stem]}"] if has_logs and raft.stem in UNCHECKED else []
-    assert trial.rules.monitor.unchecked == unchecked
+    assert trial.rules.monitor.unchecked == []

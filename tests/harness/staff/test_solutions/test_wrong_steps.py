@@ -295,7 +295,7 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
             "            self.follow(reply.Term)\n            if self.state != \"leader\"": "            args.PrevLogIndex += 1\n            self.follow(reply.Term)\n            if self.state != \"leader\"",
             YIELD: f"{YIELD}            args.PrevLogIndex += 1\n            args.LeaderCommit += 1\n",
         },
-        "vote role log",
+        "vote role log match commit",
     ),
     "appends no-ops, which its service does not see": (
         {

@@ -1,21 +1,26 @@
 """The methods and fields of the paper's messages (Figures 2 and 13) in a solution's classes.
 
 `names` recognises them by their spelling, and `fields` reads them from encoded messages. A `Vocabulary` has the fields
-of all messages of a trial, including those that `recognition` has identified by their values.
+of all messages of a trial, including those that `recognition` has identified by their values, and the `conventions`
+that `learning` has found.
 """
 
+from labrun.labs.lab2.model.message_fields.conventions import AS_IN_THE_PAPER, Conventions, Numbering
 from labrun.labs.lab2.model.message_fields.fields import Fields, Message
 from labrun.labs.lab2.model.message_fields.names import FIGURE, METHODS, SPELT, UNUSED_FIELDS, is_prevote, kind_of
 from labrun.labs.lab2.model.message_fields.vocabulary import Method, Recognised, Vocabulary, likely_kind
 
 __all__ = [
+    "AS_IN_THE_PAPER",
     "FIGURE",
     "METHODS",
     "SPELT",
     "UNUSED_FIELDS",
+    "Conventions",
     "Fields",
     "Message",
     "Method",
+    "Numbering",
     "Recognised",
     "Vocabulary",
     "is_prevote",

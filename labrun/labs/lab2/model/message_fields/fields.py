@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 import labgob
+from labrun.labs.lab2.model.message_fields.conventions import NO_CONVENTIONS, Conventions
 from labrun.labs.lab2.model.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of
 from labwatch.messages import plainly, sent_fields
 
@@ -21,10 +22,16 @@ MAX_CACHED = 200  # decoded messages of a class
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
-    """A decoded message. A field of the paper is None if the class does not have it, or has it with another type."""
+    """A decoded message. A field of the paper is None if the class does not have it, or has it with another type.
+
+    Indices count as those of Start and applyCh do, as far as the solution's conventions are known.
+    """
 
     sent: dict[str, Any] | None = None  # by the names in the class. Log entries stay encoded; None: not decodable
-    says_more: bool = False  # whether a field that the paper does not have was set
+    own: tuple[Any, ...] = ()  # the values of the fields that the paper does not have, in the order of Fields.own
+    says_more: bool = False  # whether one of these fields was set, and is not known to be redundant
+    limits: tuple[int, ...] = ()  # of a success: the indices in these fields that may say how much is saved
+    unexplained: str = ""  # of a success: the name of a field that was set, and is neither redundant nor a limit
     term: int | None = None
     candidateid: int | None = None
     lastlogindex: int | None = None
@@ -58,9 +65,15 @@ class Fields:
     """
 
     def __init__(
-        self, cls: type, kind: str, known: Mapping[str, Key] | None = None, meaning: Meaning = meaning_of
+        self,
+        cls: type,
+        kind: str,
+        known: Mapping[str, Key] | None = None,
+        meaning: Meaning = meaning_of,
+        conventions: Conventions = NO_CONVENTIONS,
     ) -> None:
         known = known or {}
+        self._conventions = conventions
         self.name = cls.__name__
         self._figure = kind
         self.entry: Fields | None = None  # the fields of log entries
@@ -90,6 +103,19 @@ class Fields:
 
     def has(self, name: str) -> bool:
         return name in self.keys
+
+    def as_sent(self, message: Message, name: str) -> int:
+        """Return one of the paper's indices as the solution has sent it, or 0 if the message does not have it."""
+        if getattr(message, name) is None or message.sent is None:
+            return 0
+        key = str(self.keys[name])
+        value: int = message.sent.get(key, self.defaults[key])
+        return value
+
+    def set_in(self, own: tuple[Any, ...]) -> list[str]:
+        """Return the names of the fields whose values in Message.own are not their defaults, which may be unknown."""
+        pairs = zip(self.own, own, strict=True)
+        return [name for (name, default), value in pairs if value != default and (value or default)]
 
     @property
     def missing(self) -> list[str]:
@@ -126,13 +152,26 @@ class Fields:
                 values[name] = []  # a heartbeat may have an empty tuple or None there
             elif kind is None or type(value) is kind:
                 values[name] = value
+        for name, numbering in self._conventions.numberings.items():
+            if name in values:
+                values[name] = numbering.to_index(values[name])
         if "prevlogindex" in values and "entries" in values:
             values["last"] = values["prevlogindex"] + len(values["entries"])
-        for name, default in self.own:
-            value = sent.get(name, default)
-            if value != default and (value or default):  # a default may be unknown
-                return Message(sent, True, **values)
-        return Message(sent, False, **values)
+        if not self.own:
+            return Message(sent, **values)
+        own = tuple([sent.get(name, default) for name, default in self.own])
+        more = self.set_in(own)
+        if not values.get("success"):
+            return Message(sent, own, bool(more), **values)
+        more = [name for name in more if name not in self._conventions.redundant]
+        limits = self._limits(own)
+        unexplained = next((name for name in more if name not in limits), "")
+        return Message(sent, own, bool(more), tuple(limits.values()), unexplained, **values)
+
+    def _limits(self, own: tuple[Any, ...]) -> dict[str, int]:
+        numberings = self._conventions.limits
+        pairs = zip(self.own, own, strict=True)
+        return {name: numberings[name].to_index(n) for (name, _), n in pairs if name in numberings and type(n) is int}
 
     def _decode_fields(self, data: bytes | msgspec.Raw) -> dict[Any, Any] | None:
         if self._keeping_entries is not None:

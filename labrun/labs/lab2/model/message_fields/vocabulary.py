@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from labrpc import Request
+from labrun.labs.lab2.model.message_fields.conventions import NO_CONVENTIONS, Conventions
 from labrun.labs.lab2.model.message_fields.fields import Fields, Key, Meaning
 from labrun.labs.lab2.model.message_fields.names import METHODS, is_prevote, kind_of, meaning_of, words_of
 
@@ -46,7 +47,13 @@ class Method:
 class Vocabulary:
     """Finds kinds and fields by their names, and by `recognised`, which is the result of `recognition`."""
 
-    def __init__(self, recognised: Mapping[str, Recognised] | None = None, meaning: Meaning = meaning_of) -> None:
+    def __init__(
+        self,
+        recognised: Mapping[str, Recognised] | None = None,
+        meaning: Meaning = meaning_of,
+        conventions: Conventions = NO_CONVENTIONS,
+    ) -> None:
+        self.conventions = conventions
         self.recognised = recognised or {}  # by method
         self.methods: dict[tuple[str, type, type], Method] = {}  # so far, by name and classes of args and reply
         self._meaning = meaning
@@ -59,13 +66,13 @@ class Vocabulary:
         named_kind = METHODS.get(self._meaning(name.rpartition(".")[2], ""), "other")
         known = self.recognised.get(name) or Recognised(named_kind)
         kind = known.kind
-        args = Fields(args_type, kind, known.args, self._meaning)
+        args = Fields(args_type, kind, known.args, self._meaning, self.conventions)
         if known.is_real_vote:
             args.kind = "vote"
         if kind == "other":
             reply = Fields(reply_type, kind, known.reply, self._meaning)
             return Method(name, kind, likely_kind(name, args_type), args, reply, is_unknown=not is_prevote(name))
-        reply = Fields(reply_type, f"{kind} reply", known.reply, self._meaning)
+        reply = Fields(reply_type, f"{kind} reply", known.reply, self._meaning, self.conventions)
         return Method(name, kind, kind, args, reply, is_unknown=False)
 
 
