@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from types import CodeType
 from typing import Any
 
-from labsim.race.vector_clocks import Epoch, ThreadClock, VectorClock
+from labsim.race.vector_clocks import Epoch, ThreadClock
 from labsim.scheduler.simulated_thread import SimThread
 
 MAX_READS = 8
@@ -24,8 +24,8 @@ class ThreadState(ThreadClock):
 
     __slots__ = ("locks", "name", "started_at", "thread")
 
-    def __init__(self, thread: SimThread, clock: VectorClock, started_at: Stack) -> None:
-        super().__init__(clock)
+    def __init__(self, thread: SimThread, start: Epoch | None, started_at: Stack) -> None:
+        super().__init__(start)
         self.thread: SimThread | None = thread  # None after the thread has ended
         self.name = ""  # set when the thread ends
         self.locks: tuple[Any, ...] = ()  # held by the thread; without the library's own locks

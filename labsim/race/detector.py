@@ -78,7 +78,7 @@ class Detector:
         self._hooks = AccessHooks(self, scheduler, self._random, share)
         self._reported: set[object] = set()  # pairs of places
         self._is_program = cache(lambda path: not is_library(path) and self.watches(path))
-        scheduler.main.actor = ThreadState(scheduler.main, {}, [])
+        scheduler.main.actor = ThreadState(scheduler.main, None, [])
         scheduler.observer = self
 
     def begin_again(self, seed: str, watch: Callable[[str], bool]) -> None:
@@ -98,7 +98,7 @@ class Detector:
     def started(self, thread: SimThread) -> None:
         """The current thread has created another one, which has not run yet."""
         release = self._clocks.release(self._scheduler.current.actor)
-        thread.actor = ThreadState(thread, release.clock, self._caller())
+        thread.actor = ThreadState(thread, release, self._caller())
 
     def ended(self, thread: SimThread) -> None:
         """The current thread's function has returned. The locks in its `on_end` are released next."""
@@ -132,7 +132,8 @@ class Detector:
             lock.order = thread
             return
         if lock.made:
-            thread.locks = tuple(other for other in thread.locks if other is not lock)
+            held = thread.locks
+            thread.locks = () if held == (lock,) else tuple(other for other in held if other is not lock)
         lock.order = self._clocks.release(thread, lock.order)
 
     def follows(self, lock: Any) -> None:
@@ -157,6 +158,14 @@ class Detector:
                 access = Access(thread, self._stack(frame or sys._getframe(1), thread), is_write)
             for other in variable.record_write(access) if is_write else variable.record_read(access):
                 self._report(variable, other, access)
+
+    def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None:
+        """Do the same as `record` for the most frequent access: the first read of a variable in the thread's epoch."""
+        code = frame.f_code
+        is_usual = thread.locks and self._is_program(code.co_filename)
+        access = Access(thread, [(code, frame.f_lasti)] if is_usual else self._stack(frame, thread), False)
+        for other in variable.record_read(access):
+            self._report(variable, other, access)
 
     def read_everything(self, obj: object) -> None:
         """Record that the current thread reads an object and everything that it holds, to encode it."""

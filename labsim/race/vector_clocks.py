@@ -35,10 +35,12 @@ class Epoch:
 class ThreadClock:
     """What happens before the current step of a thread."""
 
-    __slots__ = ("clock", "epoch", "last_release")
+    __slots__ = ("clock", "clock_of", "epoch", "last_release")
 
-    def __init__(self, clock: VectorClock) -> None:
-        self.clock = clock
+    def __init__(self, start: Epoch | None) -> None:
+        """`start` is the epoch that ended when another thread started this one."""
+        self.clock: VectorClock = start.clock if start else {}
+        self.clock_of = start  # the ended epoch that has the same clock, if there is one
         self.epoch = Epoch()  # the current one
         self.last_release: Epoch | None = None  # the epoch that it ended
 
@@ -48,9 +50,17 @@ class ThreadClock:
 
     def acquire(self, release: Epoch) -> None:
         """Let everything up to the release that ended an epoch happen before the thread's next step."""
-        if not self.is_after(release):
-            mine = self.clock
+        mine, known = self.clock, self.clock_of
+        if mine.get(release.chain, 0) >= release.number:
+            return
+        if known is not None and release.clock.get(known.chain, 0) >= known.number:
+            self.clock, self.clock_of = (
+                release.clock,
+                release,
+            )  # as usual, the release follows all that the thread knows
+        else:
             self.clock = mine | {chain: n for chain, n in release.clock.items() if n > mine.get(chain, 0)}
+            self.clock_of = None
 
 
 class VectorClocks:
@@ -78,5 +88,5 @@ class VectorClocks:
         epoch.number = lengths[chain]
         epoch.clock = thread.clock = clock | {chain: epoch.number}
         thread.epoch = Epoch()
-        thread.last_release = epoch
+        thread.last_release = thread.clock_of = epoch
         return epoch
