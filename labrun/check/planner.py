@@ -132,8 +132,8 @@ class Planner:
     def _due(self, part: Part, check: Check) -> list[str]:
         """Return the untried tests that the check still waits for.
 
-        After a failure, the earlier parts finish their first round. The later parts only get their inspections, so that
-        a student learns of all wrong steps together.
+        After a failure, all parts still get their inspections, so that a student learns of all wrong steps together. A
+        test that fails plainly may belong to a part that is not written yet, so the earlier parts finish their round.
         """
         untried, failure = self.untried(part, check), self._failure
         if failure is None:
@@ -143,7 +143,9 @@ class Planner:
             return [] if any(map(self._is_unwritten, earlier)) else untried
         if part.name == failure.part:
             return [test for test in untried if self._matters_beside(failure, part, check, test)]
-        return [] if self.has_failed_again or any(other.name == failure.part for other in earlier) else untried
+        if self.has_failed_again or any(other.name == failure.part for other in earlier):
+            return []
+        return untried if failure.is_ordinary else [test for test in untried if check == TESTS and test in self.graded]
 
     def _is_unwritten(self, part: Part) -> bool:
         """Whether all inspections of a part have failed. The later parts are then probably not written either."""
@@ -156,14 +158,14 @@ class Planner:
         A plain trial of the same test, or of an earlier one, usually shows a mistake more simply. The points need a
         trial of each graded test, and the grader's other checks unless a test fails even without them.
         """
-        is_ordinary = failure.check in (TESTS.name, STEPS.name)
         if test in self.graded:
-            is_plain = is_ordinary and verdict_of(failure.record) == "failure"
+            is_plain = failure.is_ordinary and verdict_of(failure.record) == "failure"
             return check.name in (TESTS.name, failure.check, *([] if is_plain else [ISOLATED.name, HUNT.name]))
-        if check != TESTS or not is_ordinary:
+        if check != TESTS or not failure.is_ordinary:
             return False
-        is_earlier = part.tests.index(test) < part.tests.index(failure.record.test)
-        return test == failure.record.test or (is_earlier and self._running()[TESTS, test] > 0)
+        if part.tests.index(test) < part.tests.index(failure.record.test):
+            return self._is_unwritten(part) or self._running()[TESTS, test] > 0
+        return test == failure.record.test
 
     # --- further trials ---
 

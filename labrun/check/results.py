@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import msgspec
 import pytest
 
-from labrun.check.checks import HUNT, ORDER, Check, Part
+from labrun.check.checks import HUNT, ORDER, STEPS, TESTS, Check, Part
 from labrun.hunt.rounds import Tries
 from labrun.record import LAB_WARNING, Record, without_numbers
 from labrun.tally import Tally
@@ -27,6 +27,11 @@ class Finding:
     check: str
     record: Record
     text: str
+
+    @property
+    def is_ordinary(self) -> bool:
+        """Whether a test has failed in virtual time, without the race detector or isolated servers."""
+        return self.check in (TESTS.name, STEPS.name)
 
 
 @dataclass

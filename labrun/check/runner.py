@@ -14,7 +14,7 @@ from labrun.check.results import Finding, Results
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Skip
 
-POLL = 0.02  # s
+POLL = 0.05  # s
 OVERTIME = 5.0  # s for which jobs may go on after the time is over
 HUNT_OVERTIME = 20.0  # a hunt that is late may have found a failure, which it explains
 MAX_REPETITIONS = 3

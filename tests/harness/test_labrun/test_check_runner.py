@@ -314,14 +314,20 @@ def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -
 # --- findings ---
 
 
+def test_part_that_is_not_written_shows_its_first_test_and_lets_the_earlier_parts_finish() -> None:
+    machine = Machine(lambda check, test, seed: {} if "2A" in test else {"cause": "lab"})
+    lines = machine.check().lines(80, 21)
+    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "not run"]
+    assert lines[-1] == "pytest TestX2B 1"
+    assert machine.now < 45
+    assert machine.open == []
+
+
 @pytest.mark.parametrize(("check", "test"), [("tests", "TestY2B"), ("race", "TestY2B"), ("hunt", "TestHunt2B")])
-def test_failure_ends_the_check_when_the_earlier_parts_have_had_each_check(check: str, test: str) -> None:
+def test_failure_ends_the_check(check: str, test: str) -> None:
     machine = Machine(fails(check, test))
     lines = machine.check().lines(80, 21)
-    assert [line.split("  ")[-1] for line in lines[1:4]] in (
-        ["nothing found", "FAILED", "not run"],
-        ["nothing found", "FAILED", "nothing yet"],
-    )
+    assert [line.endswith("FAILED") for line in lines[1:4]] == [False, True, False]
     assert lines[-1].startswith(f"pytest {test} ")
     assert machine.now < 45
     assert machine.open == []
@@ -350,7 +356,8 @@ def test_busy_machine_is_no_finding() -> None:
 def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
     machine = Machine(fails("real", "TestX2C"), policy=replace(POLICY, mode="real"))
     lines = machine.check().lines(80, 21)
-    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "nothing found", "FAILED"]
+    assert [line.endswith("FAILED") for line in lines[1:4]] == [False, False, True]
+    assert "estimate: 80 of 90 points, from the trials that have run" in lines
     assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestX2B", 1))
 
 

@@ -8,5 +8,6 @@ The mistakes are those of the gallery that one run of the tests usually misses, 
 wrong step counts from the moment at which Ctrl-C shows it. The check's clocks count processor time (processor_clock.py),
 so it makes the same plans on a busy machine as on two quiet cores.
 
-The results file has a line for each check. A second run with the same file adds only the missing lines.
+The results file has a line for each check. A second run with the same file adds only the missing lines, and
+repeats the checks that a lower cap has ended.
 """

@@ -90,7 +90,8 @@ def measure_missing(
 ) -> None:
     """Add the missing measurements to the file, until they have taken `budget` seconds of processor time."""
     known, bytecode = read_measurements(file), file.resolve().with_suffix(".bytecode")
-    missing = [(c, m, seed) for m, seed in cases for c in checkouts if (str(c), m.path.stem, seed) not in known]
+    done = {key for key, m in known.items() if m.ending != "cap" or m.seconds >= cap}
+    missing = [(c, m, seed) for m, seed in cases for c in checkouts if (str(c), m.path.stem, seed) not in done]
     for checkout in {checkout for checkout, _, _ in missing}:
         measure(checkout, Mistake("2A", HOME / "raft/raft.py"), 1, WARM_UP, bytecode)
     for checkout, mistake, seed in missing:
