@@ -38,4 +38,4 @@ class Evidence:
     @property
     def is_hang(self) -> bool:
         """Whether the test has failed because it waited in vain."""
-        return self.failure in ("no return", "no progress")
+        return self.failure in ("no return", "no progress", "duty")

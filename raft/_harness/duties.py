@@ -72,9 +72,7 @@ class Duties:
         The requests to this server are lost until it sends one. From then on, all requests of the others are lost, so
         only this server can win an election, even if voters stick to their leader.
         """
-        with self._favouring(server) as network:
-            has_led = self._watch(f"server {server} can lead", self._leading(network, command))
-        if command is not None and not has_led:
+        if not self._lead(server, command) and command is not None:
             self._one(command, self._group.n, True)  # makes the logs equal again for the next check
 
     # --- waiting and judging ---
@@ -147,6 +145,10 @@ class Duties:
         return Due(f"server {late[0]} does not apply a committed entry", facts)
 
     # --- leading ---
+
+    def _lead(self, server: int, command: Any) -> bool:
+        with self._favouring(server) as network:
+            return self._watch(f"server {server} can lead", self._leading(network, command))
 
     @contextlib.contextmanager
     def _favouring(self, server: int) -> Iterator[_Favouring]:

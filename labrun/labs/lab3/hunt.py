@@ -9,6 +9,7 @@ from random import Random
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, Step
 from labrun.labs.lab2.hunt import patterns as raft
+from labrun.labs.lab2.hunt.duties import servers_to_lead
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab2.hunt.parts import PLANS as RAFT_PLANS
 from labrun.labs.lab2.hunt.phrases import NEW_LEADER, beats
@@ -31,7 +32,9 @@ class ServiceRun(ScenarioRun):
         yield "cfg.finish_clients()"
 
     def _last_duties(self) -> Iterator[str]:
-        yield from ()
+        for server in servers_to_lead(self._view, self.scenario.servers):
+            yield f'cfg.duties.check_leader({server}, "led by {server}")'
+        yield "cfg.duties.check_clerks()"
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)

@@ -58,6 +58,7 @@ DETECTORS: list[Detector[ServiceTrial]] = [
         service_progress.slow_step,
         service_progress.service_stopped_reading,
         service_progress.handler_waits,
+        service_progress.stays_with_an_old_leader,
         service_progress.clerk_retries_in_vain,
         service_results.clerk_sent_nothing,
         service_results.contradicted_get,

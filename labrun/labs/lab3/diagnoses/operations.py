@@ -39,6 +39,9 @@ def _hanging_operation(state: State, service: ServiceIndex) -> Iterator[Fact]:
     operation = next((o for o in service.operations if o.returned == math.inf), None)
     if has_leader and operation and (service.applied_entries(operation) or not service.entries(operation)):
         yield from _follow(state, service, operation)
+    elif operation and service.trial.evidence.failure == "duty" and (last := service.answer(operation)):
+        facts = islice(_facts_of_clerk(state, last, with_decision=True), 1)
+        yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
 
 
 def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:

@@ -14,6 +14,7 @@ from labrpc.harness.wording import describe_fields, named_servers, time_of
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.detectors.locks import line_of
+from labwatch.detectors.waits import LATELY
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import code_patterns
 from labwatch.source.lines import Line
@@ -110,6 +111,34 @@ def _end_of_term(trial: TrialIndex, entry: Entry) -> float | None:
     times = [b.time for c, b in trial.received("vote", "append") if c.sent.to == server and c.term > term]
     replies = (c for c in trial.calls.values() if c.sent.server == server and c.reply_term > term)
     return min([*times, *(call.returned for call in replies if call.returned)], default=None)
+
+
+@detects("stays with an old leader", SYMPTOM)
+def stays_with_an_old_leader(service: ServiceIndex) -> Iterator[Finding]:
+    """In the check of a duty, an operation has stayed for long with one server, while another one led a newer term."""
+    trial = service.trial
+    leader = max(trial.leaderships(), key=lambda leader: leader.term, default=None)
+    if trial.evidence.failure != "duty" or leader is None:
+        return
+    for operation in hanging(service):
+        calls = [call for call in service.calls(operation) if call.ended > trial.end - LATELY]
+        if len(asked := {call.server for call in calls}) != 1 or leader.server in asked:
+            continue
+        last, meanwhile = calls[-1], f"while server {leader.server} led term {leader.term}"
+        if len(calls) > 1:
+            yield Finding(
+                f"in the last {LATELY:g} s, the clerk sent all {len(calls)} requests for {operation} to server "
+                f"{last.server}, {meanwhile}",
+                "does it try another server after a timeout, too? A leader that is cut off goes on accepting commands",
+                places=service.clerk(operation),
+            )
+        else:
+            line = _waiting_line(service, last)
+            yield Finding(
+                f"a handler of server {last.server} has waited{f' at {line}' if line else ''} for {operation} since "
+                f"{last.sent:.3f} s, {meanwhile}. A leader that is cut off learns of no newer term: let the handler "
+                "or the clerk give up after a timeout"
+            )
 
 
 @detects("clerk retries in vain", SYMPTOM)

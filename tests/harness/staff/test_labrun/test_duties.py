@@ -194,6 +194,30 @@ def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
     assert (outcome.message, duties_in(outcome.lines)[0]) == ("", "check_applied()")
 
 
+# --- services ---
+
+
+def test_former_leader_serves_and_clerks_find_the_majority() -> None:
+    outcome = execute(Target(solutions(service="kvraft"), "3A"), scenario("3A", DEPOSED), 1)
+    assert (outcome.message, outcome.warnings) == ("", {})
+    assert [line.partition("(")[0] for line in duties_in(outcome.lines)] == ["check_leader", "check_clerks"]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("name", "place"), [("clerk_stays_after_a_timeout", "in PutAppend ("), ("waits_for_ever", "has waited at ")]
+)
+def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, place: str) -> None:
+    target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
+    trial = target.trial(scenario("3A", BEGINNING), 1, target.habits)
+    trial.window = Window()
+    with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
+        trial.run()
+    explanation = explain(trial, (), raised.value)
+    assert explanation.kinds[0] == "stays with an old leader"
+    assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
+
+
 # --- grading ---
 
 
