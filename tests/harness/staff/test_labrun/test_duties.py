@@ -204,6 +204,7 @@ def test_former_leader_serves_and_clerks_find_the_majority() -> None:
 
 
 @pytest.mark.release
+@pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
 @pytest.mark.parametrize(
     ("name", "place"), [("clerk_stays_after_a_timeout", "in PutAppend ("), ("waits_for_ever", "has waited at ")]
 )
