@@ -18,7 +18,7 @@ from labrun.record import Record
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
 ExtendedRules = Literal["off", "list", "count", "all"]
-"""The effect of labrun.labs.lab2.rules.EXTENDED_RULES. "all" is "count", and hunts also check the servers' duties."""
+"""The effect of labrun.labs.lab2.rules.EXTENDED_RULES. "all" adds NEWEST_RULES and the servers' duties to "count"."""
 POINTS = 10.0  # for each test, unless the policy says otherwise
 
 

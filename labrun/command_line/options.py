@@ -151,7 +151,8 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--extended-rules": {
         "choices": ("off", "list", "count", "all"),
         "help": "for graders: whether the extended rules count like the paper's other rules ('count'), are only "
-        "listed ('list'), or are not checked ('off'). With 'all', the default, they count, and hunts check duties",
+        "listed ('list'), or are not checked ('off'). With 'all', the default, the newest ones count, too, and "
+        "hunts check duties",
     },
     "--inspect": {
         **FLAG,

@@ -141,6 +141,7 @@ class Lab:
     hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
     rules: Lazy[Callable[..., Rules]] | None = None  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor
     extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
+    newest_rules: Lazy[frozenset[str]] | None = None  # those of them that count only with --extended-rules all
     examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
     detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
     inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass

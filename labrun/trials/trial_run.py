@@ -83,7 +83,7 @@ class TrialRun(ABC):
     case: str = ""  # pytest's id of the test's parameters
     paper: bool = False  # whether to check the paper's rules during the trial
     paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
-    extended_rules: ExtendedRules = "count"
+    extended_rules: ExtendedRules = "all"
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
     part: str = ""  # by default the part with which the test's name ends
 

@@ -36,15 +36,14 @@ class RuleCheck:
     """
 
     def __init__(
-        self, journal: Journal, lab: Lab, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "count"
+        self, journal: Journal, lab: Lab, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "all"
     ) -> None:
         assert lab.rules is not None
         make = functools.partial(lab.rules.load(), durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
-        self._only_listed = (
-            lab.extended_rules.load() if lab.extended_rules and extended_rules == "list" else frozenset()
-        )
+        only_listed = {"list": lab.extended_rules, "count": lab.newest_rules}.get(extended_rules)
+        self._only_listed = only_listed.load() if only_listed else frozenset()
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:

@@ -56,6 +56,7 @@ LAB = Lab(
     hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
     examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
     detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
     inspections=Lazy("labrun.labs.lab2.diagnoses:INSPECTIONS"),

@@ -45,6 +45,7 @@ LAB = Lab(
     hunts=Lazy("labrun.labs.lab3.hunt:PLANS"),
     rules=Lazy("labrun.labs.lab2.rules:Monitor"),
     extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
     examined_trial=Lazy("labrun.labs.lab3.service_index:ServiceTrial"),
     detectors=Lazy("labrun.labs.lab3.diagnoses:DETECTORS"),
     inspections=Lazy("labrun.labs.lab3.diagnoses:INSPECTIONS"),

@@ -52,10 +52,19 @@ receiver of RequestVote.
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS
 from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
-from labrun.labs.lab2.rules.findings import EXTENDED_RULES
+from labrun.labs.lab2.rules.findings import EXTENDED_RULES, NEWEST_RULES
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
 from labwatch.findings.finding import Broken
 
-__all__ = ["EXTENDED_RULES", "MAX_HEARTBEATS", "PAPER_KINDS", "REACTION_TIME", "UNUSED_FIELDS", "Broken", "Monitor"]
+__all__ = [
+    "EXTENDED_RULES",
+    "MAX_HEARTBEATS",
+    "NEWEST_RULES",
+    "PAPER_KINDS",
+    "REACTION_TIME",
+    "UNUSED_FIELDS",
+    "Broken",
+    "Monitor",
+]

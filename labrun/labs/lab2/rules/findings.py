@@ -7,6 +7,9 @@ from dataclasses import replace
 from labwatch import journal as j
 from labwatch.findings.finding import HINT, WARNING, WRONG_STEP, Certainty, Finding
 
+NEWEST_RULES = frozenset({"commits an unsaved entry", "refusal without the term"})
+"""The extended rules that count only with "all", so that a policy with "count" keeps its points. Add each new one."""
+
 EXTENDED_RULES = frozenset(
     {
         "loses acknowledged entries",
@@ -14,11 +17,10 @@ EXTENDED_RULES = frozenset(
         "follower stays behind",
         "constant election timeout",
         "older snapshot saved",
-        "commits an unsaved entry",
-        "refusal without the term",
+        *NEWEST_RULES,
     }
 )
-"""The rules and kinds of warnings that cost points only if a policy asks for it. Add each new one here."""
+"""The rules and kinds of warnings that cost points only if a policy asks for it."""
 
 VARIABLES: dict[str, tuple[str, ...]] = {
     "two votes": ("vote",),

@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 from conftest import VARIANT
+from labrun.labs.lab2 import LAB
 from labrun.labs.lab2.model.learning import vocabulary_of
 from labrun.labs.lab2.model.message_fields import Conventions, Numbering
+from labrun.watchers.rule_check import RuleCheck
 from labwatch import Monitor
 from raft.raft import RequestVoteArgs, RequestVoteReply
 from staff.support.fake_raft_trial import FakeTrial, PlainReply, appending
@@ -275,6 +277,13 @@ def test_refusal_of_an_older_term_has_the_newer_one(reply: PlainReply, then: str
     trial.answer(request, reply)
     trial.journal.ended_trial()
     assert [text.partition(":")[0] for text in trial.monitor.warnings] == ["refusal without the term"] * is_warned
+
+
+@pytest.mark.parametrize(("extended", "counts"), [("list", False), ("count", False), ("all", True)])
+def test_new_rules_count_only_if_a_policy_asks_for_all(extended, counts: bool) -> None:
+    rules = RuleCheck(FakeTrial().journal, LAB, durable=True, virtual=True, extended_rules=extended)
+    assert rules.counts("refusal without the term") is rules.counts("commits an unsaved entry") is counts
+    assert rules.counts("applies again") is (extended != "list")
 
 
 def test_refused_candidate_gets_the_newer_term_unless_it_came_later() -> None:
