@@ -3,15 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from random import Random
 
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.phrases import beats
 from labrun.labs.lab3.hunt import PLANS as SERVICE_PLANS
+from labrun.labs.lab3.hunt import ServicePlan, ServiceRun
 from labrun.labs.lab4.hunt.patterns import PATTERNS
 from labrun.labs.lab4.hunt.plan import CHANGES, FAULTS, ShardPlan
+
+
+class ControllerRun(ServiceRun):
+    """One run of a scenario with the clients of a controller."""
+
+    def _last_duties(self) -> Iterator[str]:
+        """Yield nothing: lab 3's duties need a key/value clerk, and the last check has asked several leaders."""
+        yield from ()
+
+
+class ControllerPlan(ServicePlan):
+    """How to hunt in part 4A."""
+
+    run_class = ControllerRun
 
 
 def lossy_network(rng: Random) -> Iterator[Step]:
@@ -22,6 +36,11 @@ def lossy_network(rng: Random) -> Iterator[Step]:
 _OF_3A, _OF_3B = SERVICE_PLANS["3A"], SERVICE_PLANS["3B"]
 
 PLANS = {
-    "4A": replace(_OF_3A, part="4A", patterns=(*[Pattern(lossy_network, (3,))] * 2, *_OF_3A.patterns)),
+    "4A": ControllerPlan(
+        part="4A",
+        kinds=_OF_3A.kinds,
+        of_raft=_OF_3A.of_raft,
+        patterns=(*[Pattern(lossy_network, (3,))] * 2, *_OF_3A.patterns),
+    ),
     "4B": ShardPlan(part="4B", kinds=CHANGES + FAULTS, of_raft=_OF_3B.of_raft, patterns=PATTERNS),
 }

@@ -31,7 +31,7 @@ def target(part, subject=None):
 
 
 def run_pattern(hunted, steps, seed):
-    return execute(hunted, Scenario("4B", 3, tuple(steps(Random(seed)))), seed)
+    return execute(hunted, Scenario(hunted.part, 3, tuple(steps(Random(seed)))), seed)
 
 
 def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
@@ -55,9 +55,27 @@ def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
     ]
 
 
-def test_scenario_without_steps_passes():
-    outcome = execute(target("4B"), Scenario("4B", 3, ()), 1)
-    assert (outcome.kind, outcome.lines) == (None, ["cfg.join(0)", "cfg.random_clients.finish()"])
+@pytest.mark.parametrize("part", ["4A", "4B"])
+def test_scenario_without_steps_passes_also_with_duties(part):
+    outcome = execute(target(part), Scenario(part, 3, (), checks_duties=True), 1)
+    assert outcome.kind is None, outcome.message
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("part", "name", "steps"),
+    [
+        ("4A", "balances_at_random", lambda rng: [Step("wait", pause=2000)]),
+        ("4B", "snapshot_without_the_tables", patterns.clerk_repeats_after_restart),
+    ],
+)
+def test_printed_scenario_fails_in_the_same_way(lab, part, name, steps):
+    hunted = target(part, BROKEN / f"{name}.py")
+    outcome = next(outcome for seed in range(MAX_SEEDS) if (outcome := run_pattern(hunted, steps, seed)).kind)
+    source = hunted.plan.as_test(outcome.scenario, outcome.lines, f"seed={outcome.seed}")
+    result = lab.run_quick(f"{hunted.solutions.lab.subject.option}={BROKEN / name}.py", source=source)
+    result.assert_outcomes(failed=1)
+    assert outcome.message in result.stdout.str()
 
 
 @pytest.mark.release
@@ -84,7 +102,6 @@ def test_fetching_solution_passes_each_pattern():
         ("checks_the_owner_in_the_handler_only", patterns.write_behind_configuration, "not linearizable"),
         ("renumbers_a_refused_operation", patterns.clerk_repeats_during_transfer, "not linearizable"),
         ("installs_a_shard_again", patterns.repeated_transfer, "not linearizable"),
-        ("snapshot_without_the_tables", patterns.clerk_repeats_after_restart, "not linearizable"),
         ("leader_without_an_entry_of_its_term", patterns.restart_without_clients, "has not returned"),
         ("begins_a_transfer_only_once", patterns.restart_during_transfer, "has not returned"),
         ("accepts_a_shard_before_the_commit", patterns.new_owner_cannot_commit, "has not returned"),
