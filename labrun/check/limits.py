@@ -26,7 +26,7 @@ class Limits:
 
     @classmethod
     def of(cls, results: Results, parts: Sequence[Part]) -> Limits:
-        unchecked = dict.fromkeys(reason for part in parts for reason in results.unchecked.get(part.name, ()))
+        unchecked = dict.fromkeys(reason for part in parts for reason in results.unchecked_rules.get(part.name, ()))
         unreached = [
             Unreached(part.name, situation, tries.count)
             for part in parts

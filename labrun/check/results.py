@@ -67,7 +67,7 @@ class Results:
     efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
     findings: list[Finding] = field(default_factory=list)  # the first one of each test in each check
     warnings: dict[str, Warned] = field(default_factory=dict)  # by their text without numbers
-    unchecked: dict[str, list[str]] = field(default_factory=dict)  # by part: rules, with the reasons
+    unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
     coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
     to_repeat: list[Finding] = field(default_factory=list)  # findings in an earlier version
@@ -104,8 +104,8 @@ class Results:
 
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
         """Note what a trial or a hunt could not check, and what has slowed it down."""
-        unchecked = [*self.unchecked.get(part.name, ()), *outcome.record.unchecked]
-        self.unchecked[part.name] = list(dict.fromkeys(unchecked))[:MAX_KEPT]
+        unchecked = [*self.unchecked_rules.get(part.name, ()), *outcome.record.unchecked]
+        self.unchecked_rules[part.name] = list(dict.fromkeys(unchecked))[:MAX_KEPT]
         for situation, tries in outcome.coverage.items():
             total = self.coverage.setdefault(part.name, {}).setdefault(situation, Tries())
             total.count += tries.count

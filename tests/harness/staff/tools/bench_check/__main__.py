@@ -9,6 +9,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -16,6 +17,7 @@ from random import Random
 
 from labgrade.commands.gallery import bugs
 from labrun import HOME
+from labrun.check.checks import ORDER
 from labrun.labs import lab_of_part
 from labrun.trials_table import table
 
@@ -125,6 +127,16 @@ def comparison(rows: Sequence[Sequence[Measurement]], cap: float) -> list[str]:
     return table(lines)
 
 
+def yields(measurements: Sequence[Measurement]) -> list[str]:
+    """Return the lines of a table: how many failures and wrong steps each kind of run has found first, in what time."""
+    finds = Counter(m.ending.replace("wrong step", "steps").removeprefix("failure in ") for m in measurements)
+    lines = [["check", "finds", "seconds", "finds in 100 s"]]
+    for check in ORDER:
+        if seconds := sum(m.by_check.get(check, 0) for m in measurements):
+            lines.append([check, str(finds[check]), f"{seconds:.0f}", f"{100 * finds[check] / seconds:.1f}"])
+    return table(lines)
+
+
 def mistake_from(argument: str) -> Mistake:
     part, _, path = argument.partition(":")
     if not (path and Path(path).exists()):
@@ -155,6 +167,8 @@ def main() -> None:
     keys = [[(str(checkout), mistake.path.stem, seed) for checkout in checkouts] for mistake, seed in cases]
     if rows := [[known[key] for key in row] for row in keys if all(key in known for key in row)]:
         print("\n".join(comparison(rows, options.cap)))
+        if not options.only_beside:
+            print("", *yields([row[-1] for row in rows]), sep="\n")
 
 
 if __name__ == "__main__":
