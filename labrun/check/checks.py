@@ -61,6 +61,7 @@ class Part:
     is_whole: bool = True  # whether all of the lab's tests of this part are selected; only then is it hunted
     has_rules: bool = True  # whether the lab has rules for --paper
     extended_rules: frozenset[str] = frozenset()
+    newest_rules: frozenset[str] = frozenset()
     weight: int = 2  # its share of the time after the first round
     inspected: frozenset[str] = frozenset()  # the lab's choice of tests for STEPS
 

@@ -81,7 +81,9 @@ def _count(policy: Policy, results: Results, test: str, checks: Sequence[Check])
 
 
 def _rules(policy: Policy) -> list[Verdict]:
-    return ["rule", "extended rule"] if policy.counts_extended_rules else ["rule"]
+    extended: list[Verdict] = ["extended rule"] if policy.counts_extended_rules else []
+    newest: list[Verdict] = ["newest rule"] if policy.counts_duties else []  # both need extended_rules = "all"
+    return ["rule", *extended, *newest]
 
 
 def _failing(policy: Policy) -> list[Verdict]:
@@ -93,4 +95,5 @@ def _failing(policy: Policy) -> list[Verdict]:
 def _warning(policy: Policy) -> list[Verdict]:
     """Return the verdicts that the grader takes for a warning."""
     extended: list[Verdict] = ["extended warning"] if policy.counts_extended_rules else []
-    return ["warning", *extended, *(_rules(policy) if policy.paper == "warn" else ())]
+    newest: list[Verdict] = ["newest warning"] if policy.counts_duties else []
+    return ["warning", *extended, *newest, *(_rules(policy) if policy.paper == "warn" else ())]

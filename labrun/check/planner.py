@@ -132,7 +132,7 @@ class Planner:
     def _due(self, part: Part, check: Check) -> list[str]:
         """Return the untried tests that the check still waits for.
 
-        After a failure, all parts still get their inspections, so that a student learns of all wrong steps together. A
+        After a failure, each part is inspected until it shows a finding, so that a student learns of all together. A
         test that fails plainly may belong to a part that is not written yet, so the earlier parts finish their round.
         """
         untried, failure = self.untried(part, check), self._failure
@@ -140,7 +140,7 @@ class Planner:
             return untried
         earlier = self.parts[: self.parts.index(part)]
         if check == STEPS:
-            return [] if any(map(self._is_unwritten, earlier)) else untried
+            return [] if self.results.inspected_in(part) or any(map(self._is_unwritten, earlier)) else untried
         if part.name == failure.part:
             return [test for test in untried if self._matters_beside(failure, part, check, test)]
         if self.has_failed_again or any(other.name == failure.part for other in earlier):

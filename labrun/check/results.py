@@ -87,7 +87,7 @@ class Results:
     def add(self, part: Part, check: Check, outcome: Outcome) -> None:
         record, tally = outcome.record, self.tally(check)
         is_first_failure = not record.passed and not tally.count(record.test).failed
-        if not tally.add(record, part.extended_rules) or record.cause == "load":
+        if not tally.add(record, part.extended_rules, part.newest_rules) or record.cause == "load":
             return
         effort = self.effort(check, record.test)
         effort.seconds += record.elapsed

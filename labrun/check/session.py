@@ -248,6 +248,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         is_whole=bool(of_lab) and of_lab <= set(tests),
         has_rules=lab.extended_rules is not None,
         extended_rules=lab.extended_rules.load() if lab.extended_rules else frozenset(),
+        newest_rules=lab.newest_rules.load() if lab.newest_rules else frozenset(),
         weight=described.weight if described else Part.weight,
         inspected=frozenset(lab.inspected_tests),
     )

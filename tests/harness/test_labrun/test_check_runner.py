@@ -476,6 +476,16 @@ def test_later_parts_are_inspected_beside_a_failure_unless_all_trials_fail(faili
     assert ("1 wrong step in the list above" in text_of(screen)) == is_listed
 
 
+def test_failure_does_not_wait_for_more_inspections_of_a_part_that_has_shown_a_finding() -> None:
+    outcomes = {
+        ("steps", "TestX2B"): {"cause": "lab", "findings": (VOTE,)},
+        ("steps", "TestY2B"): {"elapsed": 100},
+    }
+    machine = Machine(lambda check, test, seed: outcomes.get((check, test), {}))
+    assert "1 wrong step in the list above" in text_of(machine.check())
+    assert machine.now < 45
+
+
 def test_inspections_that_did_not_fit_before_a_failure_follow_it() -> None:
     outcomes = {
         ("steps", "TestY2A"): {"elapsed": 35},
@@ -600,6 +610,17 @@ def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool)
     results.add(PARTS[0], TESTS, Outcome(warned))
     policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=counts)
     assert estimate(policy, results, "2A", ["TestX2A", "TestY2A"]).points == (9 if counts else 20)
+
+
+@pytest.mark.parametrize("counts_all", [False, True])
+def test_newest_rules_cost_points_only_if_the_policy_counts_all_rules(counts_all: bool) -> None:
+    results, part = Results("version", 1), replace(PARTS[0], newest_rules=EXTENDED)
+    results.add(part, TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
+    warned = record_of("TestY2A", warnings=("server 0 ...",), warning_kinds=("constant election timeout",))
+    results.add(part, TESTS, Outcome(warned))
+    policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=True)
+    points = estimate(replace(policy, counts_duties=counts_all), results, "2A", ["TestX2A", "TestY2A"]).points
+    assert points == (9 if counts_all else 20)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 
 from labgrade.commands.gallery import bugs
-from labrun import HOME
+from labrun import HOME, PACKAGES
 from labrun.check.checks import ORDER
 from labrun.labs import lab_of_part
 from labrun.trials_table import table
@@ -61,12 +61,16 @@ def rare_mistakes() -> list[Mistake]:
     return [Mistake(bug.part, bug.path) for bug in bugs() if bug.rate < MAX_RATE and not bug.is_for_any_test]
 
 
+def python_of(checkout: Path) -> str:
+    own = checkout / ".venv/bin/python"
+    return str(own) if own.exists() else sys.executable
+
+
 def measure(checkout: Path, mistake: Mistake, seed: int, cap: float, bytecode: Path) -> Measurement:
     """Run one check. `bytecode` is a folder for the compiled modules, so that the checkout stays unchanged."""
     solution = f"{lab_of_part(mistake.part).subject.option}={mistake.path_in(checkout)}"
     options = ["-m", mistake.part, solution, "--check", f"-n{CORES}", f"--seed={seed}", "-pno:cacheprovider", "-q"]
-    own_python = checkout / ".venv/bin/python"
-    command = [str(own_python) if own_python.exists() else sys.executable, "-m", "pytest", *options]
+    command = [python_of(checkout), "-m", "pytest", *options]
     with tempfile.TemporaryDirectory() as folder:
         result = Path(folder, "result.json")
         environment = {
@@ -82,6 +86,13 @@ def measure(checkout: Path, mistake: Mistake, seed: int, cap: float, bytecode: P
         return Measurement(str(checkout), mistake.path.stem, seed, **json.loads(result.read_text()), screen=run.stdout)
 
 
+def warm_up(checkout: Path, bytecode: Path) -> None:
+    """Compile the lab, and with a short check the libraries, so that no measurement pays for it."""
+    command = [python_of(checkout), "-m", "compileall", "-q", *PACKAGES]
+    subprocess.run(command, cwd=checkout, env={"PYTHONPYCACHEPREFIX": str(bytecode)}, capture_output=True)
+    measure(checkout, Mistake("2A", HOME / "raft/raft.py"), 1, WARM_UP, bytecode)
+
+
 def read_measurements(file: Path) -> dict[tuple[str, str, int], Measurement]:
     lines = file.read_text().splitlines() if file.exists() else []
     return {(m.checkout, m.mistake, m.seed): m for m in (Measurement(**json.loads(line)) for line in lines)}
@@ -95,7 +106,7 @@ def measure_missing(
     done = {key for key, m in known.items() if m.ending != "cap" or m.seconds >= cap}
     missing = [(c, m, seed) for m, seed in cases for c in checkouts if (str(c), m.path.stem, seed) not in done]
     for checkout in {checkout for checkout, _, _ in missing}:
-        measure(checkout, Mistake("2A", HOME / "raft/raft.py"), 1, WARM_UP, bytecode)
+        warm_up(checkout, bytecode)
     for checkout, mistake, seed in missing:
         if budget <= 0:
             return

@@ -23,6 +23,7 @@ import pytest
 
 SETTINGS = "BENCH_CHECK"  # the environment variable with the cap, the cores, and the file for the result
 SET_CHILD_SUBREAPER = 36  # of prctl
+MAX_IDLE = 10  # pauses in a row in which no process computes, before the runner looks for outcomes
 TICK = os.sysconf("SC_CLK_TCK")
 
 
@@ -78,11 +79,11 @@ class CheckClock:
         self._ending = self._ending or self._reason_to_end()
         if self._ending:
             signal.raise_signal(signal.SIGINT)
-        until, before = self._seconds + seconds * self._cores, -1.0
-        while before < self._seconds < until:
+        until, idle = self._seconds + seconds * self._cores, 0
+        while self._seconds < until and idle < MAX_IDLE:
             began, before = time.process_time(), self._seconds
             time.sleep(seconds)
-            self._measure()
+            idle = 0 if self._measure() > before else idle + 1
             self._waiting += time.process_time() - began
 
     def _reason_to_end(self) -> str:
