@@ -16,7 +16,10 @@ from labrun.labs.own import FILE_NAME
 from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
 from labrun.solution.piece_folders import find_folders
 
-__all__ = ["LAB", "Choice", "Source", "choose", "choose_file"]
+__all__ = ["LAB", "RESERVED", "Choice", "Source", "choose", "choose_file"]
+
+RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
+"""The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""
 
 _YIELDING = {lab.package for lab in LABS if lab.sign_of_package}  # packages that a student's module may replace
 

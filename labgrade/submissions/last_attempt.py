@@ -19,7 +19,7 @@ from pathlib import Path
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import HandedInFile, Platform
 from labgrade.submissions.export_names import plain_name
-from labgrade.submissions.find_solution import LAB, Source
+from labgrade.submissions.find_solution import RESERVED, Source
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
 from labgrade.submissions.submission_copy import can_hold_solution, choose_solution, copy_submission
 from labrpc.harness.wording import listed, one_line, shown_path
@@ -153,7 +153,7 @@ def _solutions(uploads: Sequence[HandedInFile], piece: Piece) -> list[Candidate]
         )
         if has_entry and not source.shipped and not file.own_name.startswith("test_"):
             found[Candidate(path, (file,), hashlib.sha256(code).hexdigest(), label)] = source.imports
-    imported = set(itertools.chain(*found.values())) - LAB
+    imported = set(itertools.chain(*found.values())) - RESERVED
     return [one for one in found if without_python_suffix(one.files[0].own_name) not in imported]
 
 

@@ -24,7 +24,7 @@ from typing import IO, NamedTuple
 from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
 from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
-from labgrade.submissions.find_solution import LAB, Choice, choose, choose_file
+from labgrade.submissions.find_solution import RESERVED, Choice, choose, choose_file
 from labgrade.submissions.safe_copy import (
     Copy,
     Refused,
@@ -35,10 +35,6 @@ from labgrade.submissions.safe_copy import (
     without_python_suffix,
 )
 from labrpc.harness.wording import one_line
-from labrun.labs import LABS
-
-TAKEN_NAMES = (LAB - {lab.package for lab in LABS if lab.yields_parts}) | sys.stdlib_module_names
-"""The names that the folder of a copy does not get. They never change, because grades folders store paths in it."""
 
 
 class Layout(NamedTuple):
@@ -105,7 +101,7 @@ def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
 
 def _make_root(copy: Copy, name: str) -> None:
     """Make a folder for the files, called `name` if possible, because a package may import itself by that name."""
-    fits = name.isascii() and name.isidentifier() and name not in TAKEN_NAMES
+    fits = name.isascii() and name.isidentifier() and name not in RESERVED | sys.stdlib_module_names
     copy.root /= name if fits else "submission"
     make_folder(copy.root)
 

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from labrun.command_line import shell
-from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen
+from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen, own_lab
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import words_of
 from labrun.labs import DEFAULT_LAB, PARTS, lab_of_part
@@ -38,6 +38,8 @@ def note_for_other_part(config: pytest.Config, trial: TrialId) -> str | None:
 
 def note_for_empty_selection(config: pytest.Config) -> str | None:
     """The line for a run that has selected no test, if -m or -k uses the current names, or -k needs a part."""
+    if own_lab(config):
+        return None
     if note := _note_for_test_without_part(config):
         return note
     parts = _named_parts(config)

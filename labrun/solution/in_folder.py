@@ -32,7 +32,7 @@ from typing import Any, NamedTuple, cast
 
 from labrpc.harness.wording import shown
 from labrun.lab_files import HOME, MANIFEST, PACKAGES, STUDENT_PACKAGES
-from labrun.labs import DEFAULT_LAB
+from labrun.labs import DEFAULT_LAB, LABS
 from labrun.labs.record import Piece
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
@@ -257,7 +257,9 @@ class Folder:
         """Look for the entry point in these files. Without it, return the first file that cannot be parsed."""
         names = [name for name in names if not _is_api(name)]
         offering = [name for name in names if self.source(name).defines]
-        offering = offering or [name for name in names if self.source(name).mentions]
+        later_apis = {f"{lab.package}.api" for lab in LABS if self.piece in lab.pieces[:-1]}  # pass calls on to it
+        mentioning = (name for name in names if self.source(name).mentions)
+        offering = offering or [name for name in mentioning if later_apis.isdisjoint(self.source(name).imports)]
         offering = offering or [name for name in names if self.source(name).problem][:1]
         return Candidates(offering, "search", self.piece.usual_files[0])
 
