@@ -16,6 +16,7 @@ from conftest import ISOLATE, QUICK_TEST, REPOSITORY, Lab, needs_fork, needs_who
 from labrun import TESTS, record, trials_table
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
+from labrun.labs import PARTS
 from labrun.solution import load, locate
 from labrun.trial_id import TrialId
 from support.fork_server import run_module
@@ -170,7 +171,7 @@ def test_option_without_effect_gives_a_warning(lab: Lab, args: list[str], messag
 @pytest.mark.parametrize(
     ("args", "lines"),
     [
-        (["-m", "2E"], ["-m '2E' selects no part of the lab. The parts are 2A, 2B, 2C, 2D, 3A, 3B"]),
+        (["-m", "2E"], [f"-m '2E' selects no part of the lab. The parts are {', '.join(PARTS)}"]),
         (
             ["-m", "2A", "-k", "Eletcion"],
             ["-k 'Eletcion' selects no test. The lab's tests are:", "  2A: TestInitialElection2A, TestReElection2A, *"],
