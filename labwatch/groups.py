@@ -46,8 +46,17 @@ class GroupView:
 
 def in_group(finding: Finding, servers: range, name: str) -> Finding:
     """Return a finding from a group's view, with the group in its text."""
-    where = f"in {name} (servers {servers[0]} to {servers[-1]})" if len(servers) > 1 else f"in {name}"
-    return replace(finding, observation=finding.observation and f"{where}: {finding.observation}")
+    if not finding.observation or is_in_group(finding, servers, name):
+        return finding
+    return replace(finding, observation=_where(servers, name) + finding.observation)
+
+
+def is_in_group(finding: Finding, servers: range, name: str) -> bool:
+    return _where(servers, name) in finding.observation
+
+
+def _where(servers: range, name: str) -> str:
+    return f"in {name} (servers {servers[0]} to {servers[-1]}): " if len(servers) > 1 else f"in {name}: "
 
 
 class Rules(Protocol):

@@ -19,7 +19,7 @@ config.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import labrpc
@@ -35,7 +35,7 @@ from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
-from shardkv._harness.hangs import describe_hang
+from shardkv._harness.hangs import Hang, describe_hang, describe_threads
 from shardkv._harness.random_clients import RandomClients
 
 __all__ = ["Client", "Config", "Trial"]
@@ -50,6 +50,9 @@ LAST_QUERY = 2.0  # s for the Query with which the harness explains a hang
 class Trial(shardctrler.config.Trial):
     """One run of one test of part 4B. It has the roles of part 4A, "service" and "clerk"."""
 
+    hang: Hang | None = None  # the operation that has failed the test because it did not return
+    servers_of_groups: Sequence[range] = ()
+
     def make_config(  # type: ignore[override]
         self, n: int, *, unreliable: bool = False, maxraftstate: int = -1
     ) -> Config:
@@ -59,6 +62,9 @@ class Trial(shardctrler.config.Trial):
 
     def evidence(self) -> dict[str, Any]:
         return {"history": describe(self.history, self.judgement)}
+
+    def describe_threads(self) -> list[str]:
+        return describe_threads(self.threads, self.servers_of_groups, self.hang)
 
 
 class Config(ClerkConfig):
@@ -81,6 +87,7 @@ class Config(ClerkConfig):
         self.maxraftstate = maxraftstate
         self.delays = Delays(self.net, self._routes, self._note)
         self._random_clients: RandomClients | None = None
+        trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
             self.controller = self.add_controller("the controller")
@@ -210,9 +217,13 @@ class Config(ClerkConfig):
 
     def _describe_hang(self, operation: OpenOperation) -> str:
         if not isinstance(operation, Operation):
+            self._trial.hang = Hang(None, None, self.controller.numbers)
             return f"the controller's running servers {self.controller._describe_states()}"
-        now = self.seconds()
-        return describe_hang(operation, self._newest_config(), self.groups, self._trial.clerk_calls, now)
+        now, config = self.seconds(), self._newest_config()
+        gid = config.Shards[api.key2shard(operation.key)] if config else None
+        owner = next((group for group in self.groups if group.gid == gid), self.controller)
+        self._trial.hang = Hang(operation, config, owner.numbers)
+        return describe_hang(operation, config, self.groups, self._trial.clerk_calls, now)
 
     def _newest_config(self) -> api.Config | None:
         """Ask the controller, and return None if it does not answer soon."""

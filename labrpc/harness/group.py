@@ -182,6 +182,10 @@ class Group:
     def connect(self, i: int) -> None:
         """Connect server i with all connected servers, with itself, and with clients."""
         self._cluster._note(f"connect {self.numbers[i]}", "connect", self.numbers[i])
+        self._connect(i)
+
+    def _connect(self, i: int) -> None:
+        """Connect server i, without a line in the log."""
         self._cluster._observer.connected(self.numbers[i], True)
         self._set_connected(i, True)
         for j in range(self.n):

@@ -161,6 +161,10 @@ class BaseTrial:
     def places(self, threads: Collection[threading.Thread]) -> list[str]:
         stacks = Stacks(threads)
         self.threads, self.self_deadlocks = stacks.busy(), list(stacks.self_deadlocks())
+        return self.describe_threads()
+
+    def describe_threads(self) -> list[str]:
+        """Describe those of `threads` that the report of a failure lists."""
         return [describe_thread(thread) for thread in self.threads]
 
     def close(self) -> None:

@@ -36,7 +36,7 @@ class TrialRecorder(Recorder):
         """Return the journal that must observe the trial in this world."""
         scheduler = world.scheduler
         scheduler.on_start = self.note_start
-        scheduler.observer = _LockObserver(scheduler, CriticalSections(self.recording))
+        scheduler.observer = _LockObserver(scheduler, self.sections)
         return self.start(world.now, lambda: (scheduler.current.name, scheduler.current.number))
 
     def note_waits(self, threads: Mapping[int, Blocked], until: float) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import traceback
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from types import ModuleType
@@ -118,8 +118,14 @@ class TrialRun(ABC):
         seen = [(place.file, place.line) for thread in threads for place in thread.stack]
         for raised in filter(None, (error, error and error.__cause__)):
             seen += [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(raised.__traceback__)]
-        files = (solution.likely_files()[:MAX_FILES] for solution in self.solutions)
-        return Source(*files, ran=self.recording.ran if self.recording else None, seen=seen)
+        ran = self.recording.ran if self.recording else None
+        return Source(*(self._files_of(solution, ran or ()) for solution in self.solutions), ran=ran, seen=seen)
+
+    def _files_of(self, solution: Solution, loaded: Container[str]) -> list[Path]:
+        """Return a solution's files, and those of its piece's reference solution on which it builds."""
+        references = (self.lab.home / file.reference for file in solution.piece.files)
+        files = [*solution.likely_files()[:MAX_FILES], *(file for file in references if str(file) in loaded)]
+        return list(dict.fromkeys(files))
 
     def run(self, test: LabTest | None = None) -> None:
         """Run the test. Raises what the test raises, and then RaceFound or PaperBroken."""

@@ -10,6 +10,7 @@ from typing import Any
 
 from labrpc.harness.threads import ThreadFacts
 from labrpc.harness.wording import counted, joined, listed
+from labwatch import journal as j
 from labwatch.detectors.waits import (
     ALL_DELAYS,
     LATELY,
@@ -50,6 +51,32 @@ def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
             blamed=call.line if trial.evidence.source.has_run(call.line) else None,
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
         )
+
+
+@detects("Call with a lock held", SYMPTOM)
+def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
+    """A server called a service that it offers itself, and held a lock that its own handlers of that service need.
+
+    Two servers that do so at the same time wait for each other. A lock that guards only a client is no mistake.
+    """
+    state = trial.state
+    if state is None:
+        return
+    for locked in state.recording.locked_calls:
+        sent, origin = state.events.get(locked.sent), state.recording.origins.get(locked.sent)
+        if not (isinstance(sent, j.Sent) and origin and origin.line and locked.section.line):
+            continue
+        service = sent.request.method.rpartition(".")[0]
+        if handlers := sorted(m.rpartition(".")[2] for m in locked.needed_by if m.rpartition(".")[0] == service):
+            yield Finding(
+                f"server {sent.server} called {sent.request.method} of server {sent.to} at {origin.line} while it held "
+                f"the lock of {locked.section.line}, which its own handlers need ({joined(handlers)}). Two servers "
+                "that call each other in this way wait for ever",
+                "can it release the lock before the Call?",
+                certainty="warning",
+                blamed=origin.line,
+                facts=[Fact(origin.time, j.name_of(sent.server), f"called server {sent.to}", origin.stack)],
+            )
 
 
 @detects("lock taken twice", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))

@@ -48,8 +48,8 @@ def late_binding(trial: AnyTrial) -> Iterator[Finding]:
         first = calls[0].sent
         burst = [call for call in calls if call.sent.time < first.time + MAX_ROUND]
         [((to, _), times)] = Counter((call.sent.to, call.sent.request.args) for call in burst).most_common(1)
-        missing = set(range(trial.n)) - {first.server} - {call.sent.to for call in calls}
-        if first.server >= 0 and times > 1 and missing:  # a client need not call all servers
+        missing = set(trial.group_of(first.server)) - {first.server} - {call.sent.to for call in calls}
+        if times > 1 and to in trial.group_of(first.server) and missing:  # only peers must all be called
             yield Finding(
                 f"at {time_of(first)} server {first.server} sent {times} of {len(burst)} "
                 f"{first.method_name} requests to server {to} and none to "

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from labrpc.harness.failures import FailureKind
     from labrpc.harness.threads import ThreadFacts
     from labwatch.findings.finding import Finding
-    from labwatch.journal import Journal
+    from labwatch.journal import Event, Journal
     from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
     from labwatch.state.recording import Recording
 
@@ -34,6 +34,13 @@ class Evidence:
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
+    group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)
+    events_of_group: Sequence[Event] = ()
+
+    @property
+    def events(self) -> Sequence[Event]:
+        """The events from which a model is built."""
+        return self.journal.events if self.group is None else self.events_of_group
 
     @property
     def is_hang(self) -> bool:

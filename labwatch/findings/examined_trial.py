@@ -74,5 +74,5 @@ class PlainTrial(PlainModel, ExaminedTrial[Call, Server]):
     """A trial whose protocol is unknown."""
 
     def __init__(self, evidence: Evidence) -> None:
-        super().__init__(evidence.journal.events)
+        super().__init__(evidence.events)
         self.examine(evidence)

@@ -56,7 +56,10 @@ def concerns(change: Change, *variables: Variable) -> bool:
 
 
 class StateIndex(Generic[CallType]):
-    """A recording and the journal of the same run. A position is an index into the recording's changes."""
+    """A recording and the journal of the same run. A position is an index into the recording's changes.
+
+    If the evidence is that of a group, the index has only the changes, decisions and steps of the group's servers.
+    """
 
     def __init__(self, recording: Recording, trial: TrialModel[CallType, Any], evidence: Evidence) -> None:
         self.recording = recording
@@ -66,15 +69,21 @@ class StateIndex(Generic[CallType]):
         self.failure = next((event for event in self.events.values() if isinstance(event, j.Failed)), None)
         self.end = self.failure.time if self.failure else trial.end  # s
         self.position = {change: n for n, change in enumerate(recording.changes)}
-        self.changes = by_owner(recording.changes)
+        self._group = evidence.group
+        self.in_order = [change for change in recording.changes if self.has(change.owner)]
+        self.changes = by_owner(self.in_order)
         self.decisions: dict[Owner, list[Decision]] = defaultdict(list)
         for decision in recording.decisions:
-            self.decisions[decision.owner].append(decision)
+            if self.has(decision.owner):
+                self.decisions[decision.owner].append(decision)
 
         self._rpc_events: dict[int, list[j.OfCall]] = defaultdict(list)  # by thread
         for number, origin in recording.origins.items():
             if isinstance(event := self.events.get(number), j.OfCall):
                 self._rpc_events[origin.ident].append(event)
+
+    def has(self, owner: Owner) -> bool:
+        return self._group is None or (owner.server in self._group and not owner.is_client)
 
     @functools.cached_property
     def code(self) -> Code:
@@ -93,7 +102,7 @@ class StateIndex(Generic[CallType]):
         """The steps of all servers, in order, without those that make a server."""
         steps: list[Step[CallType]] = []
         last: dict[tuple[Owner, int], Step[CallType]] = {}  # by thread
-        for change in self.recording.changes:
+        for change in self.in_order:
             if change.owner.part != "server" or change.is_initial:
                 continue
             step, calls = last.get(key := (change.owner, change.origin.ident)), self.calls_at(change.origin)

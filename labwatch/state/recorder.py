@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import functools
 import inspect
-import itertools
 import math
 import sys
 from collections import defaultdict
@@ -24,6 +23,7 @@ from typing import Any, TypeVar, cast
 from labwatch import journal as j
 from labwatch.source import Line, Source
 from labwatch.source.code import Code, Span
+from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import LOOKUP, PREFIX
 from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
@@ -67,6 +67,7 @@ class Recorder:
 
     def __init__(self, source: Source, since: float = 0.0, until: float | None = None) -> None:
         self.recording = Recording(since, until)
+        self.sections = CriticalSections(self.recording, self._origin)  # to which the caller reports the locks
         self._modules: set[str] = set()  # the solution's, by name
         self._source = source
         code = Code(source)
@@ -77,7 +78,7 @@ class Recorder:
         self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
         self._nodes = self._objects.nodes
         self._starts: dict[int, j.Start] = {}  # by thread: the server that it has started last
-        self._clients = itertools.count()
+        self._new_clients: dict[int, int] = {}  # by thread: the client that has got ends, and has not been made yet
         self._running: dict[Owner, object] = {}  # the objects of those that have not crashed
         self._is_on = since <= 0
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
@@ -89,7 +90,7 @@ class Recorder:
     def start(self, clock: Callable[[], float], thread: Callable[[], tuple[str, int]]) -> j.Journal:
         """Return the journal that must observe the trial. `thread` returns the running thread's name and number."""
         self._clock, self._thread = clock, thread
-        self._journal = _ReportingJournal(clock, self._on_event)
+        self._journal = _ReportingJournal(clock, self._on_event, self._on_client_end)
         return self._journal
 
     def prepare(self, module: ModuleType, path: str) -> dict[str, object]:
@@ -105,10 +106,13 @@ class Recorder:
         """Wrap an entry point, so that the fields of its results are recorded.
 
         While `make` runs, its result is recognised by a `method`; by default, by any method with a capitalized name.
+        A client that the solution makes for itself is no owner, but a part of the object that keeps it.
         """
 
         def make_and_follow(*arguments: Any) -> Any:
             owner, thread = self._new_owner(part), self._thread()[1]
+            if owner is None:
+                return make(*arguments)
             if before is not None:
                 before(self, owner, arguments)
             self._making.setdefault(thread, []).append((owner, method))
@@ -123,10 +127,14 @@ class Recorder:
 
         return make_and_follow
 
-    def _new_owner(self, part: Part) -> Owner:
-        """A server has the number that the journal has just announced, because each group counts `me` from 0."""
+    def _on_client_end(self, client: int) -> None:
+        self._new_clients[self._thread()[1]] = client
+
+    def _new_owner(self, part: Part) -> Owner | None:
+        """An owner has the number that the harness has just announced, because each group counts `me` from 0."""
         if part in CLIENTS:
-            return Owner(part, next(self._clients), 1)
+            client = self._new_clients.pop(self._thread()[1], None)
+            return None if client is None else Owner(part, client, 1)
         start = self._starts.get(self._thread()[1]) or max(self._starts.values(), key=lambda start: start.number)
         return Owner(part, start.server, start.incarnation)
 
@@ -201,6 +209,8 @@ class Recorder:
     def _on_event(self, event: j.Event) -> None:
         if isinstance(event, j.Start):
             self._starts[self._thread()[1]] = event
+        elif self._is_on and isinstance(event, j.OfCall):
+            self.sections.see(event, self._journal.count, self._thread()[1])
         if event.time >= self._next_switch and not self._is_on:
             self._is_on, self._next_switch = True, self.recording.until or math.inf
             for owner, made in list(self._running.items()):
@@ -357,12 +367,19 @@ class Recorder:
 
 
 class _ReportingJournal(j.Journal):
-    """A journal that calls `on_event` at once, in the thread of each event."""
+    """A journal that calls `on_event` at once, in the thread of each event, and `on_client_end` in the same way."""
 
-    def __init__(self, clock: Callable[[], float], on_event: Callable[[j.Event], None]) -> None:
+    def __init__(
+        self, clock: Callable[[], float], on_event: Callable[[j.Event], None], on_client_end: Callable[[int], None]
+    ) -> None:
         super().__init__(clock, j.RING)
-        self._on_event = on_event
+        self._on_event, self._on_client_end = on_event, on_client_end
         self.count = 0  # of the events so far
+
+    def made_end(self, endname: str, sender: int, incarnation: int, receiver: int) -> None:
+        super().made_end(endname, sender, incarnation, receiver)
+        if sender < 0:
+            self._on_client_end(-1 - sender)
 
     def _add(self, kind: type[j.Event], *fields: Any) -> j.Event | None:
         if event := super()._add(kind, *fields):

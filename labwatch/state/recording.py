@@ -13,8 +13,8 @@ from labwatch.source.code import Span
 from labwatch.source.lines import Line
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, path_text, value_text
 
-Part = Literal["server", "service", "client", "clerk"]
-"""The word for an owner in messages. A service runs on a server, and crashes with it."""
+Part = Literal["server", "service", "controller", "client", "clerk"]
+"""The word for an owner in messages. A service or a controller runs on a server, and crashes with it."""
 
 CLIENTS = ("client", "clerk")
 
@@ -25,7 +25,7 @@ class Owner(NamedTuple):
     """An object whose fields are recorded: the result of one of the solution's entry points."""
 
     part: Part
-    server: int  # as in the journal; clients count from 0, in the order in which they were made
+    server: int  # as in the journal; clients count from 0
     incarnation: int  # as in the journal
 
     @property
@@ -177,6 +177,14 @@ class Blockage:
     until: float  # infinite in a deadlock
 
 
+class LockedCall(NamedTuple):
+    """A Call that began and returned within a critical section."""
+
+    sent: int  # the number of its event
+    section: Origin  # where the section ended, which is the line of a `with`
+    needed_by: set[str]  # the methods, such as "Store.Put", whose handlers have taken the same lock at any time
+
+
 class Branch(NamedTuple):
     """A decision in a dry run (labwatch.state.dry_run). An assignment decides whether it changes its field."""
 
@@ -215,6 +223,7 @@ class Recording:
     until: float | None = None  # s; None for the end of the test
     changes: list[Change] = field(default_factory=list)
     sections: dict[Change, int] = field(default_factory=dict)  # the number of its critical section, if it had one
+    locked_calls: list[LockedCall] = field(default_factory=list)  # the last one of each section
     messages: list[Message] = field(default_factory=list)
     built: list[Message] = field(default_factory=list)  # among them the requests
     decisions: deque[Decision] = field(default_factory=lambda: deque(maxlen=MAX_DECISIONS))  # the last ones

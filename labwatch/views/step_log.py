@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from labrpc.harness.trial import Step
 
 MAX_STEPS = 20  # lines before the first failure
+MAX_SERVERS = 8  # whose steps have a line each in a short log
 MAX_LATER = 3  # lines after it
 
 _INDENT = " " * 12  # the width of a line's time
@@ -16,7 +17,8 @@ _INDENT = " " * 12  # the width of a line's time
 def shorten_log(log: Sequence[Step]) -> list[str]:
     """Return a short log as it is. In a long one, merge similar steps, and keep the last ones before the failure."""
     failure = next((n for n, step in enumerate(log) if step.kind == "failure"), len(log))
-    steps: list[str] = list(_merge(log[:failure]) if failure > MAX_STEPS else log[:failure])
+    is_long = failure > MAX_STEPS or len({step.server for step in log}) > MAX_SERVERS
+    steps: list[str] = list(_merge(log[:failure]) if is_long else log[:failure])
     later: list[str] = list(log[failure:])
     if len(steps) > MAX_STEPS:
         left_out = len(steps) - MAX_STEPS + 1

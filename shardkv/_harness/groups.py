@@ -43,4 +43,4 @@ class ShardGroup(ServiceGroup):
     def start1(self, i: int) -> None:
         """Start server i with its saved state, and connect it. If it runs, crash it first."""
         super().start1(i)
-        self.connect(i)
+        self._connect(i)

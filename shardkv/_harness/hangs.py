@@ -1,15 +1,18 @@
-"""The facts about an operation that does not return: where its key should be, and what the clerk was told there."""
+"""The facts about an operation that does not return: its key's owner, the answers to its clerk, and the threads."""
 
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 import labgob
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labrpc.harness.wording import counted, describe_fields, short_text
+from labrpc.harness.thread_report import describe_place
+from labrpc.harness.threads import ThreadFacts
+from labrpc.harness.wording import counted, describe_fields, named_servers, short_text
 from shardkv._harness.groups import ShardGroup
 from shardkv.api import Config, key2shard
 
@@ -17,6 +20,14 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 
 RECENT = 5.0  # s; older Calls may stem from an earlier configuration
 MAX_ANSWERS = 2  # kinds of answers that are shown for each server
+
+
+class Hang(NamedTuple):
+    """An operation that has not returned."""
+
+    operation: Operation | None  # None for an operation of the controller
+    config: Config | None  # the newest one; None if the controller has not told it
+    awaited: range  # the servers that have to answer: the key's owner, or else the controller
 
 
 def describe_hang(
@@ -34,38 +45,62 @@ def describe_hang(
         who = f"group {owner}" if owner in config.Groups else "no group"
         lines = [f"the key is in shard {shard}, which {who} owns in the newest configuration, number {config.Num}"]
     recent = [call for call in calls if call.operation is operation and call.ended > now - RECENT]
-    for group in groups:
-        answers = [text for i in group.All() if (text := _describe_answers(group, i, recent))]
-        if answers:
-            lines.append(f"in the last {RECENT:g} s, the clerk asked {group.name}: {'; '.join(answers)}")
+    for group in sorted(groups, key=lambda group: group.gid != owner):
+        servers: dict[str, list[int]] = defaultdict(list)  # by their answers
+        for number in group.numbers:
+            if answers := Counter(_describe_answer(call) for call in recent if call.server == number):
+                servers[" and ".join(answer for answer, _ in answers.most_common(MAX_ANSWERS))].append(number)
+        down = [number for number, rf in zip(group.numbers, group.rafts, strict=True) if not rf]
+        told = [f"{named_servers(numbers)} {answers}" for answers, numbers in servers.items()]
+        if count := sum(call.server in group.numbers for call in recent):
+            line = (
+                f"in the last {RECENT:g} s, the clerk had {counted(count, 'Call')} to {group.name}: {'; '.join(told)}"
+            )
         elif group.gid == owner:
-            lines.append(f"in the last {RECENT:g} s, the clerk has not asked {group.name}")
+            line = f"in the last {RECENT:g} s, the clerk has not called {group.name}"
+        else:
+            continue
+        lines.append(f"{line}; the test has shut down {named_servers(down)}" if down else line)
     return "\n".join(lines)
-
-
-def _describe_answers(group: ShardGroup, i: int, calls: Iterable[ClerkCall]) -> str:
-    """Describe what server i has answered to these Calls. "" if none went to it."""
-    number = group.numbers[i]
-    answers = Counter(_describe_answer(call) for call in calls if call.server == number)
-    if not answers:
-        return ""
-    if not group.rafts[i]:
-        return f"server {number} is down"
-    told = " and ".join(f"{answer} ({counted(count, 'Call')})" for answer, count in answers.most_common(MAX_ANSWERS))
-    return f"server {number} {told}"
 
 
 def _describe_answer(call: ClerkCall) -> str:
     if call.ended == math.inf:
         return f"has not answered since {call.sent:.2f} s"
     if call.reply is None:
-        return "was not reached"
+        return "gave no reply"
     try:
         fields = labgob.decode_plain(call.reply)
     except labgob.LabgobError:
         fields = None
-    return (
-        f"answered {short_text(describe_fields(fields))}"
-        if fields and isinstance(fields, dict)
-        else "sent an empty reply"
-    )
+    if fields and isinstance(fields, dict):
+        return f"answered {short_text(describe_fields(fields))}"
+    return "sent an empty reply"
+
+
+def describe_threads(threads: Sequence[ThreadFacts], groups: Sequence[range], hang: Hang | None) -> list[str]:
+    """Describe the threads that may matter for a failure, with one line for each place in each group.
+
+    The threads of the servers that have to answer matter, and so do all that hold or need a lock. Other threads are
+    left out if each running server of their group has one at the same place, as at the wait of a ticker.
+    """
+    by_place: dict[tuple[range, str], list[ThreadFacts]] = defaultdict(list)
+    lines = []
+    for thread in threads:
+        if group := next((group for group in groups if thread.server in group), None):
+            by_place[group, describe_place(thread)].append(thread)
+        else:
+            lines.append(f"{thread.name}: {describe_place(thread)}")
+    awaited, left_out = hang.awaited if hang else None, 0
+    for (group, place), there in sorted(by_place.items(), key=lambda pair: (pair[0][0] != awaited, pair[0][0].start)):
+        servers = {thread.server for thread in there if thread.server is not None}
+        running = {thread.server for thread in threads if thread.server in group}
+        if group != awaited and servers == running and not (there[0].holds or there[0].awaits):
+            left_out += len(there)
+        elif len(there) == 1:
+            lines.append(f"{there[0].name}: {place}")
+        else:
+            lines.append(f"{len(there)} threads of {named_servers(servers)}: {place}")
+    if left_out:
+        lines.append(f"and {counted(left_out, 'thread')} at places where all servers of their group have one")
+    return lines

@@ -10,8 +10,10 @@ from labwatch.source.lines import Line, distinct
 
 
 class ServicePlaces(CallGraph):
-    def __init__(self, source: Source) -> None:
-        super().__init__(source, "StartKVServer")
+    """`start` is the name of the function that makes a server."""
+
+    def __init__(self, source: Source, start: str) -> None:
+        super().__init__(source, start)
         clerks = (cls for cls in source.nodes(ast.ClassDef) if "clerk" in cls.name.lower())
         self._of_clerk = {node for clerk in clerks for node in clerk.body}
 

@@ -25,6 +25,7 @@ import labgob
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
+from labwatch.source import Source
 from labwatch.source.lines import Line
 
 if TYPE_CHECKING:
@@ -52,13 +53,16 @@ class Entry:
 
 
 class ServiceIndex:
-    """The operations of a trial, with their Calls and log entries."""
+    """The operations of a trial, with their Calls, and their entries in the log of one group.
 
-    def __init__(self, trial: TrialIndex) -> None:
+    `source` is the service's, and `start` the name of its function that makes a server.
+    """
+
+    def __init__(self, trial: TrialIndex, source: Source, start: str) -> None:
         self.trial = trial
         self.harness: Trial = trial.evidence.harness
-        self.source = trial.evidence.source.pieces[1]
-        self.places = ServicePlaces(self.source)
+        self.source = source
+        self.places = ServicePlaces(source, start)
         judgement = self.harness.judgement
         self._refutation = judgement if judgement and judgement.verdict == "illegal" else None
         self.wrong_keys = {self.harness.unexpected_key, self._refutation and self._refutation.key}  # as the test says
@@ -168,7 +172,7 @@ class ServiceTrial(TrialIndex):
 
     @functools.cached_property
     def service(self) -> ServiceIndex:
-        return ServiceIndex(self)
+        return ServiceIndex(self, self.evidence.source.pieces[1], "StartKVServer")
 
 
 def fields_of(message: bytes | None) -> dict[str, Any]:

@@ -207,7 +207,8 @@ class _LastPhase:
         """The follower's last answer, and how the leader came to send what it sends."""
         state, next_index, log = self._state, self._variables["next"], self._variables["log"]
         steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
-        moves = [c for step in steps for c in step.of(next_index) if _may_concern(c.path, follower.server)]
+        peer = follower.server - self._trial.numbers.start
+        moves = [c for step in steps for c in step.of(next_index) if _may_concern(c.path, peer)]
         move = moves.pop() if moves else None
         if move:
             yield state.fact(move)

@@ -27,7 +27,7 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
     serves_the_test = True  # whether the harness reads applyCh, and not a service of the student
 
     def __init__(self, evidence: Evidence) -> None:
-        super().__init__(evidence.journal.events)
+        super().__init__(evidence.events)
         self.examine(evidence)
 
     @functools.cached_property

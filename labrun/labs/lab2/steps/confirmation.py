@@ -61,6 +61,19 @@ def _assign(instances: Sequence[Instance], name: str, tracks: Sequence[Track[Any
         setattr(instance, name, track)
 
 
+def _as_server(instance: Instance, value: Value) -> Value:
+    """Convert an index into `peers` to the server's number in the trial."""
+    return value + instance.history.numbers.start if type(value) is int and value >= 0 else value
+
+
+def _by_server(instance: Instance, value: Value) -> Value:
+    """Give a list or dict with an item for each peer the servers' numbers in the trial as keys."""
+    servers = instance.history.numbers
+    if servers.start and (isinstance(value, dict) or len(by_key(value)) == len(servers)):
+        return {_as_server(instance, key): item for key, item in by_key(value).items()}
+    return value
+
+
 def _confirm(
     instances: Sequence[Instance],
     field: Variable,
@@ -77,7 +90,10 @@ def _confirm(
 
 
 def _track(instance: Instance, field: Variable, numbering: Numbering) -> Track[Any]:
-    """Return the track of a field whose numbers, also those in a list or dict, count in this way."""
+    """Return the track of a field whose numbers, also those in a list or dict, count in this way.
+
+    Peers get their numbers in the trial.
+    """
 
     def as_indices(value: Value) -> Value:
         if isinstance(value, tuple):
@@ -86,9 +102,11 @@ def _track(instance: Instance, field: Variable, numbering: Numbering) -> Track[A
             return {key: as_indices(item) for key, item in value.items()}
         return numbering.to_index(value) if type(value) is int else value
 
-    if numbering == AS_IN_THE_PAPER:
-        return Track(instance.state, instance.owner, [field])
-    return Track(instance.state, instance.owner, [field], as_indices)
+    def read(value: Value) -> Value:
+        value = value if numbering == AS_IN_THE_PAPER else as_indices(value)
+        return _as_server(instance, value) if field == instance.variables["vote"] else _by_server(instance, value)
+
+    return Track(instance.state, instance.owner, [field], read)
 
 
 def _numbering(instances: Sequence[Instance], field: Variable, test: Test, name: str) -> Numbering:
@@ -177,7 +195,7 @@ def _is_acknowledged(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 def _rises(instance: Instance, track: Track[Any]) -> Iterator[tuple[Change, int | None, int]]:
     """The new indices for peers. The peer is None if the field's keys cannot be the numbers of the servers."""
-    servers = range(instance.history.n)
+    servers = instance.history.numbers
     for edit in track.edits:
         before, after = by_key(edit.before), by_key(edit.after)
         is_by_server = set(after) <= set(servers) and (isinstance(edit.after, dict) or len(after) == len(servers))

@@ -55,7 +55,7 @@ def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
     If the messages confirm no numbering for a trimmed log, the tracks end before the trial's first snapshot.
     """
     state, history = instances[0].state, instances[0].history
-    layout = find_log(state.recording.changes, history.accepted, min(state.events, default=0))
+    layout = find_log(state.in_order, history.accepted, min(state.events, default=0))
     if layout is None or not all(isinstance(step, str) for step in layout.path) or history.counts_from_snapshots:
         return []
     field, term_part = tuple(map(str, layout.path)), layout.term

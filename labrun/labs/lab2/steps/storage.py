@@ -119,7 +119,7 @@ def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | 
 
 def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:
     """The number of followers that have acknowledged an index to a leader."""
-    peers = (peer for peer in range(server.history.n) if peer != server.me)
+    peers = (peer for peer in server.history.numbers if peer != server.me)
     return sum(max(acknowledged_by(server, peer, term, event), default=0) >= index for peer in peers)
 
 

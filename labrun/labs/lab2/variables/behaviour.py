@@ -28,16 +28,17 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
                 scores[name][change.variable] += 1 if fits else -1
             if type(change.new) is int and len(change.path) == len(change.variable):
                 scores["applied"][change.variable] += 1 if (change.origin.ident, change.new) in putting else -1
-    if log := find_log(state.recording.changes, history.accepted, min(state.events, default=0)):
+    if log := find_log(state.in_order, history.accepted, min(state.events, default=0)):
         scores["log"] = Counter([tuple(step for step in log.path if isinstance(step, str))])  # its entries have terms
 
-    recorded = (change.variable for change in state.recording.changes if change.owner.part == "server")
+    recorded = (change.variable for change in state.in_order if change.owner.part == "server")
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 
 def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
     request, answered, new = step.handling, step.answered, change.new
+    first = history.numbers.start
     grows = change.start is not None and len(new) > len(change.old)
     if (grows or isinstance(new, Object)) and (step.is_in("Start") or (request and request.entries)):
         yield "log", True
@@ -55,11 +56,11 @@ def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterato
     if request:
         yield "term", new == request.term
     if request and request.kind == "vote" and request.reply.votegranted and new >= 0:
-        yield "vote", new == request.sent.server
+        yield "vote", new == request.sent.server - first
     if request and request.kind == "append":
         index = history.conventions.numbering("leadercommit").to_index(new)
         yield "commit", index in (min(request.commit, request.last), request.commit)
-    if answered and answered.kind == "append" and answered.yes and Key(answered.sent.to) in change.path:
+    if answered and answered.kind == "append" and answered.yes and Key(answered.sent.to - first) in change.path:
         index = history.conventions.numbering("prevlogindex").to_index(new)
         yield "next", index == answered.last + 1
         yield "match", index == answered.acknowledged

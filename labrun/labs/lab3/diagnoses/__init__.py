@@ -12,7 +12,7 @@ from dataclasses import replace
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses import elections, progress
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.diagnoses import operations, service_progress, service_results
+from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -49,7 +49,8 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *general.PITFALLS,
     *general.DEFECTS,
     locks.call_with_lock_held,
-    *of_service(service_results.changed_command),
+    *of_service(commands.changed_command),
+    commands.changed_in_log,
     *of_raft(*raft.MISTAKES),
     *of_service(service_results.answered_in_minority, service_progress.saved_data_grows),
     *general.WAITS,
@@ -72,5 +73,9 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     progress.stalled_stage,
 ]
 
-INSPECTIONS: list[Detector[ServiceTrial]] = [*of_raft(raft.wrong_steps.every_wrong_step), *general.INSPECTIONS]
+INSPECTIONS: list[Detector[ServiceTrial]] = [
+    *of_raft(raft.wrong_steps.every_wrong_step),
+    commands.changed_in_log,
+    *general.INSPECTIONS,
+]
 """The detectors of --inspect, which also get trials that have passed."""

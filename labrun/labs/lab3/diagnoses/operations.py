@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice
+from typing import Any
 
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.contradictions import first_contradiction
@@ -19,7 +20,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.state.recording import Change, Decision, Origin, Owner
-from labwatch.state.values import Key, Object, Value, path_text, value_text
+from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text
 
 State = StateIndex[RaftCall]
 
@@ -54,7 +55,7 @@ def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
             yield from _follow(state, service, suspects[-1])
         return
     get, write, kind = contradiction
-    effects = list(_effects(state, answer.server, write, get.returned)) if kind != "replaced" else []
+    effects = list(effects_of(state, answer.server, write, get.returned)) if kind != "replaced" else []
     yield from (fact for fact, _ in effects[-2:])
     if kind == "missing" and effects and effects[-1][1]:  # only the Get lacks the value
         yield from _follow(state, service, get)
@@ -76,31 +77,42 @@ def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> 
         yield state.action(origin, Owner("service", first.server, first.incarnation), text)
 
 
-def _effects(state: State, server: int, write: Operation, until: float) -> Iterator[tuple[Fact, int]]:
+def effects_of(state: StateIndex[Any], server: int, write: Operation, until: float) -> Iterator[tuple[Fact, int]]:
     """The changes in how often a server's value for the key contained the write's value, each with the new count."""
-    counts: dict[str, int] = {}  # by field
-    changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
-    # A constructor begins with an empty table, also if it then restores the data.
-    restored = {(c.owner, c.field): c for c in changes if c.is_initial and _value_for(c, write.key) is not None}
-    for change in (c for c in changes if not c.is_initial or c in restored.values()):
-        if write.value and change.time >= write.called:
-            text = _value_for(change, write.key)
-            if text is not None and (count := text.count(write.value)) != counts.get(change.field, 0):
-                counts[change.field] = count
-                path = change.path if Key(write.key) in change.path else (*change.path, Key(write.key))
+    counts: dict[Path, int] = {}  # by the place of a value
+    for change in changes_of_service(state, server, write.key, until):
+        if not write.value or change.time < write.called:
+            continue
+        replaced = {path: "" for path in counts if change.start is None and path[: len(change.path)] == change.path}
+        for path, text in (replaced | values_for(change, write.key)).items():
+            if (count := text.count(write.value)) != counts.get(path, 0):
+                counts[path] = count
                 value = value_text(write.value) + (f" {count} times" if count > 1 else "")
                 restart = " after the restart" if change.is_initial and change.origin.stack else ""
-                text = f"{path_text(path)} {'now contains' if count else 'no longer contains'} {value}{restart}"
-                yield replace(state.fact(change), text=text), count
+                said = f"{path_text(path)} {'now contains' if count else 'no longer contains'} {value}{restart}"
+                yield replace(state.fact(change), text=said), count
 
 
-def _value_for(change: Change, key: str) -> str | None:
-    """The string that a change leaves under a key, "" if it replaces a table without that key, or None."""
-    if Key(key) in change.path:
-        return _text(change.new)
-    if isinstance(change.new, dict) and all(isinstance(step, str) for step in change.path):
-        return _text(change.new.get(key, ""))
-    return None
+def changes_of_service(state: StateIndex[Any], server: int, key: str, until: float) -> list[Change]:
+    """The changes that may concern a key. A constructor begins with an empty table, also if it then restores data."""
+    changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
+    changes = [c for c in changes if Key(key) in c.path or {type(c.old), type(c.new)} & {dict, Object, tuple}]
+    restored = {(c.owner, c.field): c for c in changes if c.is_initial}
+    restored |= {(c.owner, c.field): c for c in changes if c.is_initial and values_for(c, key)}
+    return [change for change in changes if not change.is_initial or change in restored.values()]
+
+
+def values_for(change: Change, key: str) -> dict[Path, str]:
+    """The strings that a change leaves under a key, by their places. A table may lie at any depth."""
+
+    def find(path: Path, value: Value, start: int = 0) -> Iterator[tuple[Path, str]]:
+        if Key(key) in path:
+            yield path, _text(value)
+        else:
+            for step, part in parts_of(value, start).items():
+                yield from find((*path, step), part)
+
+    return dict(find(change.path, change.new, change.start or 0))
 
 
 def _text(value: Value) -> str:
@@ -130,12 +142,12 @@ def _follow(state: State, service: ServiceIndex, operation: Operation, server: i
             yield state.decided(later[-1])
     if last is not None:
         if not entries:
-            yield from _decision_without_start(state, last)
+            yield from last_decision_for(state, last)
         facts = _facts_of_clerk(state, last, with_decision=not is_regular)
         yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
 
 
-def _decision_without_start(state: State, call: ClerkCall) -> Iterator[Fact]:
+def last_decision_for(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
     """The last decision of a handler of this method while the server had the request."""
     decisions = [d for d in state.recording.decisions if d.owner[:2] == ("service", call.server)]
     during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]

@@ -52,7 +52,7 @@ def service_stopped_reading(service: ServiceIndex) -> Iterator[Finding]:
     """An operation hangs, and a leader's Raft has put nothing more on applyCh, though it has committed more."""
     trial = service.trial
     leader = max(trial.leaderships(), key=lambda leader: leader.term, default=None)
-    if leader is None or not hanging(service) or not trial.counts_from_one():
+    if leader is None or not trial.evidence.is_hang or not trial.counts_from_one():
         return
     known = trial.servers[leader.server]
     applied = known.applied_in(len(known.starts))

@@ -13,7 +13,7 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields, short_repr, time_of
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
-from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import SYMPTOM, Finding, detects
 
 
 @detects("answers in a minority", SYMPTOM)
@@ -50,28 +50,6 @@ def clerk_sent_nothing(service: ServiceIndex) -> Iterator[Finding]:
             )
 
 
-@detects("changes a command", DEFECT, explains=(WRONG_STEP, SYMPTOM))
-def changed_command(service: ServiceIndex) -> Iterator[Finding]:
-    """A command came out of applyCh with other contents than Start had received, after its leader had applied it.
-
-    In this way, a service makes a correct Raft break a rule.
-    """
-    started = {repr(took.command) for took in service.trial.accepted}
-    for entry in service.log.values():
-        before, first = entry.took.command, entry.applied.get(entry.took.server)
-        if first is None or repr(first.command) != repr(before):
-            continue
-        for applied in entry.applied.values():
-            differs = getattr(before, "fields", None) != getattr(applied.command, "fields", None)
-            if applied.number > first.number and repr(applied.command) not in started and differs:
-                yield Finding(
-                    f"entry {entry.index} was {short_repr(before)} when server {first.server} applied it, and "
-                    f"{short_repr(applied.command)} at server {applied.server}",
-                    "does the service change a command that has come out of applyCh, which Raft's log also contains?",
-                    places=service.places.applying(),
-                )
-
-
 @detects("wrong result", SYMPTOM)
 def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     """A Get contradicts a Put or an Append. The Calls of their clerks and the log may say why."""
@@ -79,7 +57,7 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     if contradiction is None:
         return
     explanations = {
-        _executed_twice: "executed twice",
+        executed_twice: "executed twice",
         _one_entry_executed_twice: "executed twice",
         _write_not_committed: "answers early",
         _reused_number: "looks repeated",
@@ -94,7 +72,7 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
         yield Finding(str(contradiction))
 
 
-def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
+def executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """The log contains a write twice, and a Get shows both, or shows the second after a Put replaced the first."""
     write = contradiction.write
     entries = service.applied_entries(write)
@@ -106,13 +84,8 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
     if contradiction.kind != "repeated" and not (contradiction.kind in ("replaced", "reordered") and was_replaced):
         return
     said = f"{write} was executed twice: entries {first.index} and {last.index} of the log contain it"
-    tries = [fields_of(call.args) for call in service.calls(write)]
-    changed = next((fields for fields in tries if fields != tries[0]), None)
-    if changed and str(first.took.command) != str(last.took.command):
-        names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
-        before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
-        said_of_clerk = f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
-        yield Finding(said_of_clerk, kind="repeats with another number", places=service.clerk(write))
+    if str(first.took.command) != str(last.took.command):
+        yield from repeated_with_another_number(service, write, said)
     answer = service.answer(contradiction.get)
     for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
         for restored in _restored_snapshots(service, server, range(first.index, last.index)):
@@ -126,6 +99,16 @@ def _executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iter
         f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once",
         places=service.places.applying(),
     )
+
+
+def repeated_with_another_number(service: ServiceIndex, write: Operation, said: str) -> Iterator[Finding]:
+    """Continue a sentence about a write that was executed twice, if its requests differ."""
+    tries = [fields_of(call.args) for call in service.calls(write)]
+    if changed := next((fields for fields in tries if fields != tries[0]), None):
+        names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
+        before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
+        said_of_clerk = f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
+        yield Finding(said_of_clerk, kind="repeats with another number", places=service.clerk(write))
 
 
 def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:

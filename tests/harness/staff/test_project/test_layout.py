@@ -25,6 +25,7 @@ FOLDERS = {
         "state",
         "findings views",
         "detectors groups picture",
+        "grouped_trial",
     ],
     "labrun": [
         "home trial_id",

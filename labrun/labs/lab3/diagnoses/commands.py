@@ -1,0 +1,68 @@
+"""Diagnoses of a service that changes a command, which Raft's log and the Raft's later messages also contain."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+
+from labrpc.harness.wording import short_repr
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab3.service_index import ServiceIndex
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.state_index import concerns
+from labwatch.state.recording import Change
+from labwatch.state.values import path_text
+
+BLAMED_ON_RAFT = ("two commands", "different commands")  # the kinds of findings that a changed command causes
+
+
+@detects("changes a command", DEFECT, explains=(WRONG_STEP, SYMPTOM))
+def changed_command(service: ServiceIndex) -> Iterator[Finding]:
+    """A command came out of applyCh with other contents than Start had received, after its leader had applied it.
+
+    In this way, a service makes a correct Raft break a rule.
+    """
+    started = {repr(took.command) for took in service.trial.accepted}
+    for entry in service.log.values():
+        before, first = entry.took.command, entry.applied.get(entry.took.server)
+        if first is None or repr(first.command) != repr(before):
+            continue
+        for applied in entry.applied.values():
+            differs = getattr(before, "fields", None) != getattr(applied.command, "fields", None)
+            if applied.number > first.number and repr(applied.command) not in started and differs:
+                yield Finding(
+                    f"entry {entry.index} was {short_repr(before)} when server {first.server} applied it, and "
+                    f"{short_repr(applied.command)} at server {applied.server}",
+                    "does the service change a command that has come out of applyCh, which Raft's log also contains?",
+                    places=service.places.applying(),
+                    facts=[fact for found in islice(changed_in_log(service.trial), 1) for fact in found.facts],
+                )
+
+
+@detects("changes a command", DEFECT, explains=BLAMED_ON_RAFT)
+def changed_in_log(trial: TrialIndex) -> Iterator[Finding]:
+    """A line outside the Raft has changed an entry of the Raft's log. The trial may have passed nevertheless."""
+    state = trial.state
+    if state is None:
+        return
+    first: dict[object, Change] = {}  # by line
+    for change in state.in_order:
+        line = change.origin.line
+        if change.owner.part == "server" and line and not trial.source.has_file(line.file) and _is_sent(change):
+            first.setdefault(line, change)
+    for change in (change for change in first.values() if concerns(change, trial.field("log"))):
+        owner, line = change.owner, change.origin.stack[0]
+        same = (c for c in state.in_order if c.origin == change.origin and c.owner.part != "server")
+        yield Finding(
+            f"at {change.time:.3f} s, {line.function} ({line}) changed a command in the log of server {owner.server}: "
+            f"{path_text(change.path)}. A server that gets this entry later, or restarts, applies another command",
+            "is a dict, list or object copied on its way into a command, and out of one?",
+            certainty="warning",
+            blamed=line,
+            facts=list(state.facts([change, *islice(same, 1)])),
+        )
+
+
+def _is_sent(change: Change) -> bool:
+    """Whether labgob encodes the changed part of an entry."""
+    return not any(name.startswith("_") for name in change.variable[1:])

@@ -1,0 +1,50 @@
+"""The detectors of lab 4, with causes before their effects (labwatch.findings).
+
+Most are those of labs 2 and 3, which look at each group by itself. Lab 3's detectors that take a refusal, or a write
+without an effect, for a mistake are left out: a group rightly does both for a key that it does not serve.
+"""
+
+from __future__ import annotations
+
+from labrun.labs.lab2 import diagnoses as raft
+from labrun.labs.lab2.diagnoses import elections, progress
+from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress
+from labrun.labs.lab4.diagnoses import hangs, results
+from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labwatch import detectors as general
+from labwatch.detectors import circumstances, locks
+from labwatch.detectors.waits import has_stalled
+from labwatch.findings.finding import Detector, only_if
+from labwatch.grouped_trial import in_each_group
+
+OF_STALLED_RAFT: list[Detector[GroupTrial]] = [
+    *of_raft(*raft.SYMPTOMS, elections.no_lasting_leader),
+    progress.stalled_stage,
+]
+OF_SAVED_DATA: list[Detector[GroupTrial]] = [*of_service(service_progress.saved_data_grows), progress.untrimmed_log]
+
+DETECTORS_OF_CONTROLLER: list[Detector[ShardedTrial]] = [
+    *general.WITHOUT_JOURNAL,
+    circumstances.incomplete_journal,
+    *general.PITFALLS,
+    *general.DEFECTS,
+    locks.call_with_lock_held,
+    *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
+    *in_each_group(*only_if(GroupTrial.has_saved_too_much, *OF_SAVED_DATA)),
+    *general.WAITS,
+    *only_if(has_stalled, locks.call_blocks_handlers),
+    *in_each_group(*of_service(service_progress.service_stopped_reading, service_progress.handler_waits)),
+    *in_each_group(*general.DISTORTIONS),
+    *in_each_group(*only_if(GroupTrial.is_stalled, *OF_STALLED_RAFT)),
+    results.wrong_configuration,
+]
+"""For part 4A."""
+
+DETECTORS: list[Detector[ShardedTrial]] = [*DETECTORS_OF_CONTROLLER, results.wrong_result, hangs.hanging_operation]
+
+INSPECTIONS: list[Detector[ShardedTrial]] = [
+    *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),
+    locks.call_blocks_handlers,
+    *general.INSPECTIONS,
+]
+"""The detectors of --inspect, which also get trials that have passed."""

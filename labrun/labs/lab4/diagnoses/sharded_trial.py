@@ -1,0 +1,69 @@
+"""The models that the detectors of lab 4 get: the whole trial, and each group of Rafts with its service."""
+
+from __future__ import annotations
+
+import functools
+
+from labrun.labs.lab3.diagnoses.service_progress import LONG
+from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
+from labwatch.findings.evidence import Evidence
+from labwatch.grouped_trial import GroupedTrial
+from labwatch.source import Source
+
+
+class GroupTrial(ServiceTrial):
+    """The servers of a controller, or of a group that serves shards."""
+
+    @property
+    def name(self) -> str:
+        return self.evidence.journal.groups[self.numbers]
+
+    @property
+    def serves_shards(self) -> bool:
+        return len(self.evidence.journal.groups) > 1 and "controller" not in self.name
+
+    @functools.cached_property
+    def service(self) -> ServiceIndex:
+        _, controller, *service = self.evidence.source.pieces
+        return ServiceIndex(self, service[0] if self.serves_shards else controller, "StartServer")
+
+    @functools.cached_property
+    def leader(self) -> int | None:
+        """The running server that has lately sent as the leader of the newest term."""
+        lately = (each for each in self.leaderships() if each.last > self.end - LONG and each.server in self.live)
+        newest = max(lately, key=lambda leadership: leadership.term, default=None)
+        return newest.server if newest else None
+
+    def is_stalled(self) -> bool:
+        """Whether the test hangs, and a majority has no lasting leader, or one that does not apply its commands."""
+        since = self.end - LONG
+        connected = [server for server in self.numbers if self.servers[server].was_connected(since, self.end)]
+        if not self.evidence.is_hang or len(connected) <= self.n // 2:
+            return False
+        terms = {leadership.term for leadership in self.leaderships() if leadership.last > since}
+        if len(terms) != 1:
+            return True
+        own = [took for took in self.accepted if took.term in terms and took.time < since]
+        return bool(own) and own[-1].server not in self.put.get(own[-1].index or 0, {})
+
+    def has_saved_too_much(self) -> bool:
+        """Whether the test has failed because of the size of this group's log or snapshot."""
+        error = self.evidence.error
+        is_named = error is not None and f"in {self.name}" in error.text
+        return is_named and self.evidence.failure in ("log too large", "snapshot too large")
+
+
+class ShardedTrial(GroupedTrial[GroupTrial]):
+    """A trial of part 4A or 4B."""
+
+    def model_of_group(self, evidence: Evidence) -> GroupTrial:
+        return GroupTrial(evidence)
+
+    @property
+    def source(self) -> Source:
+        """All pieces, because Rafts, controllers and services all make Calls."""
+        return self.evidence.source
+
+    @property
+    def shard_groups(self) -> list[GroupTrial]:
+        return [group for group in self.of_groups.values() if group.serves_shards]
