@@ -34,11 +34,11 @@ from labrun.labs.lab2.hunt.phrases import (
     timeouts,
 )
 from labrun.labs.lab2.hunt.situations import Arrival, Situation
-from labrun.labs.lab2.rules.timers import MIN_TIMEOUTS
 
 SNAPSHOT = 11  # so many commands make the services take a snapshot
 FIRST_SNAPSHOT, SECOND_SNAPSHOT = 9, 19  # the last indices of their first two
 SILENCE = Step("wait", pause=1000, timeouts=4.2)  # long enough for the warning "postponed election"
+LONE_ELECTIONS = 5  # from which that warning learns the usual timeout
 IDLE = Step("wait", pause=4000, beats=10)  # long enough for the warning of a follower that stays behind
 
 
@@ -118,7 +118,7 @@ def outdated_snapshots(rng: Random) -> Iterator[Step]:
 
 def _outdated_requests(rng: Random) -> Iterator[Step]:
     """The follower holds elections alone. Then it hears the leader again, but its own requests stay held."""
-    yield from (NO_ELECTION, requests(EVERY_ROLE, FOLLOWER), *[timed_out(FOLLOWER)] * (MIN_TIMEOUTS + 2))
+    yield from (NO_ELECTION, requests(EVERY_ROLE, FOLLOWER), *[timed_out(FOLLOWER)] * LONE_ELECTIONS)
     yield from (*hold_only(NO_ELECTION), Step("lose", roles=FOLLOWER))
     if rng.random() < 0.85:
         yield replies(FOLLOWER)
