@@ -241,7 +241,7 @@ def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytes
     hunt = Hunt(changed(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))
     (pattern,) = (pattern for pattern in PLANS["2C"].patterns if pattern.steps.__name__ == "forgotten_term")
     forgets = next(run for run in runs_of(hunt.target, pattern, 30) if run.kind == ("paper", "older term"))
-    hunt.try_scenario(forgets.scenario, forgets.seed)
+    hunt.try_scenario(forgets.scenario, forgets.seed, number=1)
     found = hunt.run()
     assert found is not None
     assert (found.outcome.kind, found.origin) == (("paper", "two votes"), forgets.message)
