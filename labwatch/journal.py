@@ -17,7 +17,9 @@ are read, and numbers events and calls listeners with many at once.
      "broken": rules of the paper, [{"rule", "message", "t", "events": the numbers of two contradictory events}, ...],
      "races": [{"summary", "owner": for example "server 0", "t", "report"}, ...],
      "interrupted": true if Ctrl-C has ended the trial,
-     "history": in lab 3, the operations on one key (kvraft._harness.history.describe)
+     "history": in lab 3, the operations on one key (kvraft._harness.history.describe),
+     "tracks": values over time, such as the owners of shards: {"title", "rows": [{"name", "values": [[t, text], ...],
+               "note": only in the row that matters for the history or the failure}, ...]}
 
 Each other line is an event. `n` counts from 1, `t` is the time in seconds since the trial began, and `kind` is one of
 these:

@@ -61,6 +61,9 @@ class Trial(shardctrler.config.Trial):
         return Config(self, n, unreliable, maxraftstate)
 
     def evidence(self) -> dict[str, Any]:
+        if self.hang and self.hang.operation:
+            key = self.hang.operation.key
+            return {"history": describe([operation for operation in self.history if operation.key == key])}
         return {"history": describe(self.history, self.judgement)}
 
     def describe_threads(self) -> list[str]:

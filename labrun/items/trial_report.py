@@ -165,6 +165,9 @@ class TrialReport:
             digest = digest_of(solution.place)
         except OSError:  # a file can no longer be read
             digest = ""
+        evidence = trial.evidence() if trial else {}
+        if trial and self._journal and self._lab.tracks:
+            evidence["tracks"] = self._lab.tracks.load()(trial, self._journal, evidence)
         return {
             "test": record.test,
             "seed": record.seed,
@@ -187,7 +190,7 @@ class TrialReport:
                 {"summary": race.summary, "owner": race.owner, "t": race.time - origin, "report": str(race)}
                 for race in self._races[:MAX_RACES]
             ],
-        } | (trial.evidence() if trial else {})
+        } | evidence
 
     @property
     def _marks(self) -> list[tuple[float, str]]:

@@ -147,6 +147,8 @@ class Lab:
     inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass
     inspected_tests: tuple[str, ...] = ()  # a few short ones of each part, which --check runs with --inspect
     narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
+    # Returns the "tracks" of a journal's header, given the harness's trial, its journal, and the trial's evidence().
+    tracks: Lazy[Callable[[Any, Any, Mapping[str, Any]], dict[str, Any]]] | None = None
 
     @property
     def subject(self) -> Piece:

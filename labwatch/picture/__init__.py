@@ -15,6 +15,7 @@ Guarantees:
 - `ours` creates a new page from the data of another page. So graders need not trust a page from a submission's process.
 - A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
   and the check that failed. Without either, it shows the whole trial.
+- Each of several groups is folded into one lane, except the groups of the failure and of its first cause.
 
 The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words for messages. The page consists of
 picture.html, picture.css, loader.js and the SCRIPTS, which are joined and compressed. There is no build step.
@@ -42,7 +43,18 @@ from labwatch.state.recording import Recording
 from labwatch.stored_journal import converted, decode_line, read_events
 from labwatch.views.narrator import Narrator
 
-SCRIPTS = ("model.js", "draw.js", "history.js", "checks.js", "panel.js", "fields.js", "logs.js", "picture.js")
+SCRIPTS = (
+    "model.js",
+    "draw.js",
+    "groups.js",
+    "tracks.js",
+    "history.js",
+    "checks.js",
+    "panel.js",
+    "fields.js",
+    "logs.js",
+    "picture.js",
+)
 MORE_POLICY = "base-uri 'none'; form-action 'none'"  # not covered by default-src
 MODES = {"real": "real threads", "virtual": "virtual time", "isolated": "isolated processes"}
 MAX_DATA = 1_900_000  # characters of compressed data
@@ -119,7 +131,7 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
         "failed": next((alarm.time for alarm in alarms if alarm.kind == "failure"), None),
         "passed": head.cause in ("paper", "race") and trial.failed is None,  # the lab's test, though not the trial
         "alarms": alarms,
-        "protocol": trial.narration.protocol,
+        "protocol": trial.protocol,
         "servers": len(trial.lanes) + trial.has_clients,  # the lanes
         "has_clients": trial.has_clients,
         **trial.narration.picture_data(),
@@ -132,6 +144,7 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
             dict.fromkeys(("sender", "method", "label", "fate", "answer"), texts) | {"args": values, "reply": values},
         ),
         "history": trial.history,
+        "tracks": trial.tracks,
         "fields": msgspec.Raw(fields),
         "texts": list(map(msgspec.Raw, texts)),
         "values": list(map(msgspec.Raw, values)),
@@ -141,7 +154,7 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
 HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted")
-TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots")
+TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots", "groups")
 
 
 def _columns(
@@ -167,12 +180,21 @@ def _filled(title: str, data: str) -> str:
 @cache
 def sources() -> tuple[str, str]:
     """Return the hashes of a picture's scripts and style sheet, for the Content-Security-Policy of a page around it."""
-    scripts = f"{source_hash(_read('loader.js'))} {source_hash(_read(*SCRIPTS))}"
-    return scripts, source_hash(_read("picture.css"))
+    scripts = f"{source_hash(_read('loader.js'))} {source_hash(_script())}"
+    return scripts, source_hash(_style())
 
 
 def _read(*names: str) -> str:
     return "".join(files("labwatch.picture").joinpath(name).read_text(encoding="utf-8") for name in names)
+
+
+def _script() -> str:
+    """Return the SCRIPTS without indentation and comments. No string in them spans lines or contains " // "."""
+    return re.sub("(?m)^ *(//.*)?| // .*", "", _read(*SCRIPTS))
+
+
+def _style() -> str:
+    return re.sub("(?<=[{};,])\n *", "", _read("picture.css"))
 
 
 @cache
@@ -180,8 +202,8 @@ def _shared_parts() -> dict[str, str]:
     """Return the parts that are the same in all pages."""
     scripts, styles = sources()
     policy = f"default-src 'none'; script-src {scripts}; style-src {styles}; {MORE_POLICY}"
-    packed = _compressed(_read(*SCRIPTS).encode())
-    return {"policy": policy, "style": _read("picture.css"), "packed": packed, "loader": _read("loader.js")}
+    packed = _compressed(_script().encode())
+    return {"policy": policy, "style": _style(), "packed": packed, "loader": _read("loader.js")}
 
 
 def _compressed(data: bytes) -> str:

@@ -15,12 +15,14 @@ import msgspec
 from labrpc.harness.wording import clipped
 from labwatch import journal as j
 from labwatch.messages import decoded
-from labwatch.stored_journal import MAX_SERVERS, MAX_TIME
+from labwatch.stored_journal import MAX_SERVERS, MAX_TIME, Count, Server
 from labwatch.trial_model import Call, handlers_of
+from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, microseconds
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
 MAX_LIST = 12  # elements of a list in args or a reply
+MAX_TRACKS = 50
 NEVER = -1  # the time of an event that has not happened
 
 
@@ -61,6 +63,31 @@ class History(msgspec.Struct):
         return min((time for time in returns if time is not None), default=None)
 
 
+class Group(msgspec.Struct):
+    """A group of servers, from the header."""
+
+    name: str
+    first: Server
+    servers: Count
+
+    @property
+    def numbers(self) -> range:
+        return range(self.first, self.first + self.servers)
+
+
+class Track(msgspec.Struct):
+    """A value over time, from the header."""
+
+    name: str
+    values: list[tuple[float, str]]  # each with the time from which it holds
+    note: str = ""  # why this track matters most
+
+
+class Tracks(msgspec.Struct):
+    title: str
+    rows: list[Track]
+
+
 class Head(msgspec.Struct):
     """The fields of a journal's header that a picture needs."""
 
@@ -78,6 +105,8 @@ class Head(msgspec.Struct):
     broken: list[Rule] = []
     races: list[RaceFound] = []
     history: History | None = None
+    groups: list[Group] = []  # empty if the trial has one
+    tracks: Tracks | None = None
     dropped: int = 0
     interrupted: bool = False  # by Ctrl-C
     # By method: the zero values of args and reply, which are not sent.
@@ -191,7 +220,9 @@ class Trial:
 
     def __init__(self, head: Head, events: Sequence[j.Event], narrator: type[Narrator[Any]]) -> None:
         self.head = head
-        self.narration = narrator(events)
+        self.groups = _in_a_row(head.groups)
+        self.protocol = narrator.protocol
+        self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str]] = []  # number, time, text
         self.checks: list[Check] = []
@@ -201,8 +232,9 @@ class Trial:
         self.failed: int | None = None  # the time of the failure
         self.threads: list[str] = []  # their positions when the test failed
         self._facts, self.stuck, self.idle = _split_threads(_with_short_paths(head.facts or head.message))
-        self.lanes: list[_Lane] = []  # of the servers
-        self._groups = [0]  # the first server of each
+        self.lanes = [_Lane(server) for group in self.groups for server in group.numbers]  # of the servers
+        self._firsts = [0, *(group.first for group in self.groups)]  # the first server of each group
+        self._minority: set[int] = set()  # servers that a new partition cuts off from most of their group
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
         self._places: dict[int, Place] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
@@ -253,6 +285,18 @@ class Trial:
         )
 
     @property
+    def tracks(self) -> Tracks | None:
+        """The tracks with times in microseconds."""
+        tracks = self.head.tracks
+        if tracks is None:
+            return None
+        rows = [
+            Track(row.name, [(_from_header(time), value[:MAX_TEXT]) for time, value in row.values], row.note)
+            for row in tracks.rows[:MAX_TRACKS]
+        ]
+        return Tracks(tracks.title, rows)
+
+    @property
     def alarms(self) -> list[Alarm]:
         head = self.head
         found = [Alarm("paper", _from_header(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
@@ -295,7 +339,7 @@ class Trial:
             self._lane(server)
 
     def _see_group(self, e: j.Group) -> None:
-        self._groups.append(e.first)
+        self._firsts.append(e.first)
         for server in range(e.first, min(e.first + e.servers, MAX_SERVERS)):
             self._lane(server)
 
@@ -305,11 +349,19 @@ class Trial:
     def _see_crash(self, e: j.Crash) -> None:
         self.lanes[e.server].down.open(_time(e))
 
+    def _see_partition(self, e: j.Partition) -> None:
+        """A folded group hides the lost messages that show a partition, so its minority counts as disconnected."""
+        for group in self.groups:
+            for side in (e.one, e.other):
+                if len(side) <= group.servers // 2:
+                    self._minority.update(server for server in side if server in group.numbers)
+
     def _see_connect(self, e: j.Connect) -> None:
-        if e.yes:
+        if e.yes and e.server not in self._minority:
             self.lanes[e.server].cut.close(_time(e))
         else:
             self.lanes[e.server].cut.open(_time(e))
+        self._minority.discard(e.server)
 
     def _see_network(self, e: j.Network) -> None:
         self.network.append((_time(e), e.mode, e.yes))
@@ -362,7 +414,7 @@ class Trial:
             return
         command = str(e.command)[:MAX_TEXT]
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
-        group = max(first for first in self._groups if first <= e.server)
+        group = max(first for first in self._firsts if first <= e.server)
         first = self._applied.setdefault((group, e.index), mark)
         if first.text != mark.text and self._differs is None:
             before = first.text.partition(": ")[2]
@@ -426,6 +478,12 @@ class Trial:
         if e.text.startswith(("FAILED", "the test ends here")) and self.failed is None:
             self.failed = _time(e)
         self.story.append((e.number, _time(e), e.text[:MAX_TEXT]))
+
+
+def _in_a_row(groups: list[Group]) -> list[Group]:
+    """Return the groups if they number their servers in a row from 0, as the harness does, and otherwise none."""
+    servers = [server for group in groups for server in group.numbers]
+    return groups if servers == list(range(len(servers))) and all(group.servers for group in groups) else []
 
 
 def _split_threads(facts: str) -> tuple[str, list[str], list[str]]:

@@ -1,10 +1,10 @@
 // Draw the trial on a canvas. `view` is the visible part, and `chosen` the selected item. This file changes neither.
 
 const ROW = { flags: 22, axis: 20, story: 15, storyRows: 3, network: 12, gap: 8 };
-const LANE = { least: 34, roomy: 52, most: 140 }; // px; a lower lane than `roomy` has crowded labels
+const LANE = { least: 34, withGroups: 42, roomy: 52, most: 140 }; // px; a lower lane than `roomy` has crowded labels
 const BAND = { unknown: 1, follower: 3, candidate: 7, leader: 9 }; // half of its height, by role
 const DASHES = { vote: [6, 3], method2: [6, 3], other: [8, 3, 2, 3] }; // by kind of message; the others are solid
-const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2 };
+const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2, repeat: 0.8, client: 1, between: 2 };
 const WIDTH = 1.6; // of the other kinds
 const FONT = "system-ui, sans-serif";
 const MOST_HEADS = 900; // messages in view, up to which arrows have heads
@@ -38,6 +38,7 @@ function readTheme() {
     "on-alarm",
     "chosen",
     "shade",
+    "term-lightness",
   ];
   const theme = Object.fromEntries(names.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
   theme.hatch = stripes(theme.faint, null, 7, 1);
@@ -71,15 +72,19 @@ function stripes(colour, ground, size, width) {
 }
 
 // Compute the positions of rows and lanes, for the canvas's width and the px of height that the window has for it.
-function layOut(trial, width, room, leastLane = LANE.least) {
-  const gutter = width < 600 ? 46 : 104;
+function layOut(trial, width, room, leastLane = trial.groups.length ? LANE.withGroups : LANE.least) {
+  const gutter = width < 600 ? 46 : trial.groups.length ? 128 : 104;
   const story = ROW.flags + ROW.axis;
   const checks = story + ROW.story * ROW.storyRows + ROW.gap;
   const network = checks + checksHeight(trial);
   const history = network + ROW.network + ROW.gap;
-  const top = history + historyHeight(trial);
-  const lane = Math.max(leastLane, Math.min(LANE.most, Math.floor((room - top - ROW.gap) / Math.max(1, trial.servers))));
-  return { width, gutter, story, checks, network, history, top, lane, height: top + lane * trial.servers + ROW.gap };
+  const tracks = history + historyHeight(trial);
+  const top = tracks + tracksHeight(trial);
+  const count = laneServers(trial).length;
+  const fixed = top + HEADING * trial.groups.filter(({ isOpen }) => isOpen).length + ROW.gap;
+  const lane = Math.max(leastLane, Math.min(LANE.most, Math.floor((room - fixed) / Math.max(1, count))));
+  const middles = placeLanes(trial, top, lane);
+  return { width, gutter, story, checks, network, history, tracks, top, lane, middles, height: fixed + lane * count };
 }
 
 // Compute the places of all messages on an axis. This is done once for each axis.
@@ -110,7 +115,7 @@ class Painter {
   }
 
   laneY(server) {
-    return this.layout.top + (server + 0.5) * this.layout.lane;
+    return this.layout.middles[server];
   }
 
   x(time) {
@@ -160,11 +165,16 @@ class Painter {
     this.drawGround();
     drawChecks(this);
     this.drawNetwork();
-    for (let server = 0; server < this.trial.servers; server++) this.drawLane(server);
+    drawTracks(this);
+    for (const server of laneServers(this.trial)) {
+      if (isFolded(this.trial, server)) drawFoldedLane(this, this.trial.groupOf[server]);
+      else this.drawLane(server);
+    }
+    if (this.trial.groups.length) drawRepeats(this);
     this.collect();
     this.drawWaits();
     this.drawMessages();
-    for (let server = 0; server < this.trial.servers; server++) this.drawMarks(server);
+    for (const server of this.trial.lanes.keys()) if (!isFolded(this.trial, server)) this.drawMarks(server);
     drawHistory(this);
     this.drawAlarms();
     this.drawNames();
@@ -183,8 +193,8 @@ class Painter {
   drawGround() {
     const { c, layout, theme, trial } = this;
     c.fillStyle = theme.lane;
-    for (let server = 0; server < trial.servers; server++) {
-      c.fillRect(layout.gutter, layout.top + server * layout.lane + 2, layout.width, layout.lane - 4);
+    for (const server of laneServers(trial)) {
+      c.fillRect(layout.gutter, this.laneY(server) - layout.lane / 2 + 2, layout.width, layout.lane - 4);
     }
     const over = this.x(trial.failed ?? trial.end);
     c.fillStyle = theme.shade;
@@ -240,7 +250,7 @@ class Painter {
     if (Math.min(right, this.layout.width) - left >= this.textWidth(word) + 6) this.words.push([word, left, y]);
   }
 
-  drawGap(begin, end, y, top) {
+  drawGap(begin, end, y, top, word = "crashed") {
     const { c, theme, layout } = this;
     const x = this.x(begin);
     const right = this.x(end);
@@ -254,11 +264,13 @@ class Painter {
     c.lineWidth = 2;
     c.strokeStyle = theme.ink;
     cross(c, x, y, 4);
-    const brief = right - x < this.textWidth("crashed") + 12;
-    this.addLaneWord(brief ? "crashed, started again" : "crashed", x + 2, brief ? layout.width : right, top + 7);
+    const brief = right - x < this.textWidth(word) + 12;
+    this.addLaneWord(brief ? `${word}, started again` : word, x + 2, brief ? layout.width : right, top + 7);
   }
 
-  drawStretch([server, begin, end, role, term, told], y) {
+  // Draw a role as a band, with the first of the `words` that fits.
+  drawStretch(stretch, y, words = roleWords(this.trial, stretch)) {
+    const [, begin, end, role, term] = stretch;
     const { c, theme, layout } = this;
     const from = this.x(begin);
     const x = Math.max(from, layout.gutter - 5);
@@ -281,11 +293,6 @@ class Painter {
     }
     if (!term) return;
     const inside = role === "leader" || role === "candidate";
-    const words = told ? [`told of term ${told}`] : [`${role} · term ${term}`, `term ${term}`, `${term}`];
-    const election = this.trial.elections.find((e) => e.server === server && e.term === term);
-    if (election && role === "candidate") words.unshift(`${words[0]} · ${answers(election)}`);
-    if (election?.granted.length && role === "leader")
-      words.unshift(`${words[0]} · elected by ${election.granted.join(", ")}`);
     c.font = `${inside ? "600 " : ""}11px ${FONT}`;
     const left = Math.max(from, layout.gutter) + 5;
     const word = (inside ? words : words.slice(-2)).find((w) => this.textWidth(w) <= right - left - 3);
@@ -340,8 +347,8 @@ class Painter {
     const crowd = this.seen > 4000 ? 0.35 : this.seen > 1000 ? 0.55 : 1;
     const dashed = this.seen <= MOST_DASHES;
     const quiet = this.chosen.message === undefined ? 1 : 0.5;
-    c.globalAlpha = crowd * quiet;
     KINDS.forEach((kind, index) => {
+      c.globalAlpha = crowd * quiet * (kind === "client" && this.seen > MOST_LABELS ? 0.5 : 1);
       const { requests, replies, heads, open, losses } = kinds[index];
       c.strokeStyle = c.fillStyle = theme[kind];
       strokeEach(c, requests, WIDTHS[kind] ?? WIDTH, (dashed && DASHES[kind]) || []);
@@ -406,7 +413,7 @@ class Painter {
       if (m.began[i] === NEVER) continue;
       const ended = m.ended[i] === NEVER ? trial.end : m.ended[i];
       if (ended - m.began[i] <= LONG_WAIT) continue;
-      const y = this.laneY(m.to[i]) - 13 - 2.5 * m.server[i];
+      const y = this.laneY(m.to[i]) - 13 - 2.5 * this.waitRow(i, m.server[i]);
       const ends = [this.x(m.began[i]), y, this.x(ended), y];
       segment(handlers, ends);
       const took = `${m.ended[i] === NEVER ? "not answered for" : "answered after"} ${seconds(ended - m.began[i], 1)}`;
@@ -425,10 +432,15 @@ class Painter {
     }
   }
 
+  // The row for the wait of a message with this peer: the peer's index in its group. All strangers share the first row.
+  waitRow(i, peer) {
+    return isInside(this.trial, i) ? peer - (this.trial.groupOf[peer]?.servers[0] ?? 0) : 0;
+  }
+
   // The line of a Call that waits.
   waitOf(i) {
     const m = this.trial.messages;
-    const y = this.laneY(m.server[i]) + 13 + 2.5 * m.to[i];
+    const y = this.laneY(m.server[i]) + 13 + 2.5 * this.waitRow(i, m.to[i]);
     return [this.px(m.sentAt[i]), y, this.px(m.returnsAt[i]), y];
   }
 
@@ -518,7 +530,7 @@ class Painter {
       last[kind] = x;
       if (kind === "applied") {
         dotInto(beads, x, y + 6.5, 2);
-        if (of.length < 500 || this.view.scale * 1e6 > 3000) named.push([x, i]);
+        if ((of.length < 500 && !trial.groups.length) || this.view.scale * 1e6 > 3000) named.push([x, i]);
       } else if (kind === "saved") segment(saves, [x, y + 9, x, y + 12]);
       else if (kind === "accepted") triangleInto(starts, x, y - 13, 4);
       else if (kind === "snapshot" || kind === "installed") squares.rect(x - 3, y + 3.5, 6, 6);
@@ -687,15 +699,23 @@ class Painter {
       c.fillText("network", 8, layout.network + ROW.network / 2 + 0.5);
     }
     drawHistoryNames(this);
+    drawTrackNames(this);
+    drawGroupMargins(this);
     const time = chosen.cursor ?? chosen.moment;
-    for (let server = 0; server < trial.servers; server++) {
+    for (const server of laneServers(trial)) {
       const y = this.laneY(server);
-      if (server === chosen.server) {
+      if (y === this.laneY(chosen.server)) {
         c.fillStyle = theme.chosen;
         c.fillRect(0, y - layout.lane / 2 + 2, 3, layout.lane - 4);
       }
+      if (isFolded(trial, server)) {
+        c.font = `11px ${FONT}`;
+        c.fillStyle = theme.muted;
+        if (!narrow) c.fillText(groupState(trial, trial.groupOf[server], time), 8, y + 8); // below the group's button
+        continue;
+      }
       c.fillStyle = theme.ink;
-      c.font = `600 12px ${FONT}`;
+      c.font = `${trial.groupOf[server] ? "" : "600 "}12px ${FONT}`;
       if (isClients(trial, server)) {
         c.fillText(narrow ? "C" : "clients", 8, y);
         continue;
@@ -774,7 +794,8 @@ class Painter {
 
   // --- finding items ---
 
-  // Return the item at a point: {message}, {mark}, {story}, {check}, {operation}, {alarm} or {server, time}; null for none.
+  // Return the item at a point: {message}, {mark}, {story}, {check}, {operation}, {alarm}, {track, time}, {group, time}
+  // or {server, time}; null for none.
   find(x, y) {
     const { layout, trial } = this;
     const time = this.view.axis.back(this.view.left + (x - layout.gutter) / this.view.scale);
@@ -783,8 +804,9 @@ class Painter {
       const found = list.filter((item) => near(timeOf(item), most));
       return found.sort((a, b) => Math.abs(this.x(timeOf(a)) - x) - Math.abs(this.x(timeOf(b)) - x))[0];
     };
-    const server = Math.min(trial.servers - 1, Math.floor((y - layout.top) / layout.lane));
-    if (x < layout.gutter && server >= 0) return { server, time: this.chosen.moment };
+    const server = laneServers(trial).find((first) => y < this.laneY(first) + layout.lane / 2) ?? trial.servers - 1;
+    const lane = isFolded(trial, server) ? { group: trial.groupOf[server].index, server } : { server };
+    if (x < layout.gutter && y >= layout.top && server >= 0) return { ...lane, time: this.chosen.moment };
     if (x < layout.gutter || y < layout.story) {
       const alarm = closest([...trial.alarms.keys()], (i) => trial.alarms[i].time, y < ROW.flags ? 60 : 4);
       return alarm === undefined ? null : { alarm };
@@ -794,14 +816,16 @@ class Painter {
       return story === undefined ? null : { story };
     }
     if (y < layout.network) return findCheck(this, x, y);
-    if (y < layout.top) return findOperation(this, x, y);
+    if (y < layout.tracks) return findOperation(this, x, y);
+    if (y < layout.top) return findTrack(this, y, time);
     const onBand = Math.abs(y - this.laneY(server)) < 9 || y < this.laneY(server) - layout.lane / 2 + 14;
+    if (onBand && isFolded(trial, server)) return { ...lane, time };
     const mark = onBand ? closest(trial.lanes[server].marks, (i) => trial.marks.time[i], 4) : undefined;
     if (mark !== undefined) return { mark, server };
     const message = this.nearest(x, y);
     if (message !== undefined) return { message, server, time };
     const alarm = closest([...trial.alarms.keys()], (i) => trial.alarms[i].time, 3);
-    return alarm === undefined ? { server, time } : { alarm, server, time };
+    return alarm === undefined ? { ...lane, time } : { alarm, server, time };
   }
 
   nearest(x, y) {
@@ -824,7 +848,7 @@ class Painter {
 // All of the trial in small, drawn once for each axis and width.
 function drawOverview(canvas, trial, axis, theme, width) {
   const ratio = window.devicePixelRatio || 1;
-  const row = Math.max(4, Math.min(8, 30 / Math.max(1, trial.servers)));
+  const row = Math.max(trial.groups.length ? 3 : 4, Math.min(8, 30 / Math.max(1, trial.servers)));
   const height = Math.ceil(row * trial.servers + 6);
   canvas.width = Math.round(width * ratio);
   canvas.height = Math.round(height * ratio);
@@ -971,11 +995,21 @@ function stepTicks(view, layout) {
 
 // The priority of a note of the test: 0 or 1. Notes with 1 are placed first.
 function weight(text) {
-  return /^(start|connect|begin|\d+: log) /.test(text) ? 0 : 1;
+  return /^(start|connect|begin|add .*: servers|\d+: log) /.test(text) ? 0 : 1;
 }
 
 function shortly(text) {
+  if (/^\w+\(\{/.test(text)) return text.replace(/: \[.*?(\]|$)/g, ": …"); // a call with a dict of lists
   return text.startsWith("check") ? text.replace(/( of|:) \{.*$/, "") : text;
+}
+
+// The texts for the band of a role, the longest first.
+function roleWords(trial, [server, , , role, term, told]) {
+  const words = told ? [`told of term ${told}`] : [`${role} · term ${term}`, `term ${term}`, `${term}`];
+  const election = trial.elections.find((e) => e.server === server && e.term === term);
+  if (election && role === "candidate") words.unshift(`${words[0]} · ${answers(election)}`);
+  if (election?.granted.length && role === "leader") words.unshift(`${words[0]} · elected by ${election.granted.join(", ")}`);
+  return words;
 }
 
 // The results of a candidate's requests, in a few words.

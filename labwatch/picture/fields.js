@@ -95,8 +95,9 @@ function prepareFields(trial) {
   if (!record) return;
   for (const changes of record.owners) if (changes.part === "raft") changes.part = "server"; // in older pages
   record.owners = record.owners.map((changes) => new Owner(record, changes));
-  record.variables = { server: new Set(), service: new Set() }; // the fields that change in some instance
+  record.variables = { server: new Set() }; // by part, such as "service": the fields that change in some instance
   for (const { changes } of record.owners) {
+    record.variables[changes.part] ??= new Set();
     const seen = new Set();
     for (const path of changes.path) {
       const [name] = record.paths[path];
@@ -132,7 +133,7 @@ function fieldDetails(trial, { server, time, entry }, show) {
   if (!isRecorded(trial, time)) return [make("p", { class: "quiet note" }, whyUnrecorded(trial))];
   const when = serverAt(trial, server, time).down ? "when it crashed" : `at ${seconds(time)}`;
   const before = (changed) => show({ server, time: changed - 1 });
-  const section = (part, title) => {
+  const section = (part) => {
     const owner = ownerAt(trial, server, part, time);
     if (!owner) return [];
     const rows = [...owner.parts(owner.at(time))];
@@ -140,7 +141,7 @@ function fieldDetails(trial, { server, time, entry }, show) {
     const constants = rows.filter((row) => !changes(row));
     const summary = make("summary", { class: "quiet" }, `unchanged: ${constants.map(([name]) => name).join(", ")}`);
     return [
-      make("h3", {}, `${title} ${when}`),
+      make("h3", {}, `fields of ${part} ${server} ${when}`),
       valueList(owner, rows.filter(changes), before, { "data-part": part }),
       ...(constants.length ? [make("details", {}, summary, valueList(owner, constants, before))] : []),
     ];
@@ -153,11 +154,7 @@ function fieldDetails(trial, { server, time, entry }, show) {
       ? valueList(log.owner, entries, before, { "data-part": "log" }, `${entry}`)
       : make("p", { class: "quiet" }, "no entries"),
   ];
-  return [
-    ...section("server", `fields of server ${server}`),
-    ...section("service", `fields of service ${server}`),
-    ...(log ? logSection : []),
-  ];
+  return [...Object.keys(trial.fields.variables).flatMap(section), ...(log ? logSection : [])];
 }
 
 // Rows of [name, node], each with its last change. A long list shows its end, or the rows up to the one named `marked`.

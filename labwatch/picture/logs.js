@@ -5,6 +5,7 @@ const MAX_SINGLE = 16; // indices up to which each has a column
 const MIN_RUN = 4; // in a longer log, this many indices at which nothing differs share a column
 const LOG_ROW = 18; // px
 const LOGS_MARGIN = 56; // px of the heading, the indices and a scroll bar
+const LOGS_NOTE = 26; // px of a line that stands for the logs
 
 function prepareLogs(trial) {
   const log = trial.fields?.log;
@@ -14,7 +15,14 @@ function prepareLogs(trial) {
 }
 
 // The px that the logs take below the drawing.
-const logsHeight = (trial) => (byId("logs").hidden ? 0 : trial.servers * LOG_ROW + LOGS_MARGIN);
+function logsHeight(trial) {
+  if (byId("logs").hidden) return 0;
+  const rows = trial.groups.length ? trial.groups.map(({ isOpen, servers }) => (isOpen ? servers.length : 0)) : [trial.servers];
+  return Math.max(...rows) ? Math.max(...rows) * LOG_ROW + LOGS_MARGIN : LOGS_NOTE;
+}
+
+// The group whose logs are shown: the group of the chosen server if it is open, or else the first open one.
+const groupOfLogs = (trial, server) => [trial.groupOf[server], ...trial.groups].find((group) => group?.isOpen);
 
 // A server's log: {owner, entries: [{index, term, node}], first}, without a placeholder at index 0. `first` is the index
 // at which the log begins. Return undefined if the log is unknown.
@@ -75,26 +83,32 @@ function logColumns(logs, applied) {
   return runs.flatMap((run) => (run.length < MIN_RUN ? run : [{ ...run[0], to: run.at(-1).to }]));
 }
 
-// Show the logs at a time. `show` selects an item of the picture.
-function fillLogs(trial, time, show) {
+// Show the logs at the chosen time. `show` selects an item of the picture.
+function fillLogs(trial, chosen, show) {
+  const time = chosen.moment;
   const figure = byId("logs");
   if (figure.hidden) return;
   figure.style.height = `${logsHeight(trial)}px`;
-  const title = make("b", {}, `Logs at ${seconds(time)}`);
+  const group = groupOfLogs(trial, chosen.server);
+  if (trial.groups.length && !group) {
+    figure.replaceChildren(make("p", {}, "Click on a group to see its servers, their messages and their logs."));
+    return;
+  }
+  const title = make("b", {}, `Logs ${group ? `of ${group.name} ` : ""}at ${seconds(time)}`);
   if (!isRecorded(trial, time)) {
     figure.replaceChildren(make("p", {}, title, ` ${whyUnrecorded(trial)}`));
     return;
   }
-  const servers = [...trial.lanes.keys()];
+  const servers = group?.servers ?? [...trial.lanes.keys()];
   const states = servers.map((server) => serverAt(trial, server, time));
-  const applied = servers.map((server) => appliedAt(trial, server, time, states[server]));
+  const applied = servers.map((server, k) => appliedAt(trial, server, time, states[k]));
   const columns = logColumns(
     servers.map((server) => logAt(trial, server, time)),
     applied,
   );
   const range = ({ from, to }) => (from === to ? `${to}` : `${from}–${to}`);
   const cell = (server, column) => {
-    const { term, applied, snapshot } = column.cells[server];
+    const { term, applied, snapshot } = column.cells[server - servers[0]];
     if (snapshot) return make("td", { class: "compacted", title: `${range(column)}: in a snapshot` });
     if (term === undefined) return make("td");
     const words = `server ${server}, index ${range(column)}, term ${term}${applied ? ", applied" : ""}`;
@@ -107,7 +121,7 @@ function fillLogs(trial, time, show) {
     return make("td", {}, make("button", attributes, `${term}`));
   };
   const row = (server) => {
-    const { role, term, cut, down } = states[server];
+    const { role, term, cut, down } = states[server - servers[0]];
     const about = [role !== "unknown" && role, term && `term ${term}`, cut && !down && "cut off"].filter(Boolean);
     const name = make("button", { onclick: () => show({ server, time }) }, `server ${server}`);
     const head = make("th", { scope: "row" }, name, about.join(", "));

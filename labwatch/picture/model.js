@@ -1,8 +1,12 @@
 "use strict";
 // The data of the trial, and values that are computed from it. Times are in us. This file does not access the DOM.
 
-// The styles of arrows: Raft's messages, the first methods of any other protocol, and the rest.
-const KINDS = ["vote", "entries", "heartbeat", "snapshot", "method0", "method1", "method2", "method3", "other"];
+// The styles of arrows: Raft's messages, the first methods of any other protocol, and the rest. Between groups of Rafts,
+// there are the Calls of servers, the Calls of clients, and the polls and retries of both.
+const KINDS = [
+  ...["vote", "entries", "heartbeat", "snapshot", "method0", "method1", "method2", "method3", "other"],
+  ...["repeat", "client", "between"],
+];
 const NEVER = -1;
 
 // Add values to the trial that drawing needs often.
@@ -21,6 +25,7 @@ function prepare(trial) {
   );
   m.blocks = blocks(m.sent, m.endOf);
   m.shown = new Uint8Array(m.count).fill(1);
+  m.isTick = new Uint8Array(m.count); // a repeated Call that is shown without an arrow
   const k = trial.marks;
   k.count = k.n.length;
   trial.terms = [...new Set([...m.term, ...trial.stretches.map(([, , , , term]) => term)])]
@@ -38,6 +43,8 @@ function prepare(trial) {
     cut: trial.cut.filter((s) => s[0] === server),
     marks: [...k.n.keys()].filter((i) => k.server[i] === server),
   }));
+  prepareTracks(trial);
+  prepareGroups(trial);
   return trial;
 }
 
@@ -251,7 +258,7 @@ function asText(trial) {
     });
   }
   trial.story.forEach(([n, time, text], i) => lines.push({ n, time, who: "", text, what: { story: i } }));
-  for (const line of trial.checks.flatMap(checkLines)) lines.push(line);
+  for (const line of [...trial.checks.flatMap(checkLines), ...trackLines(trial)]) lines.push(line);
   for (const [server, time, , role, term, told] of trial.stretches) {
     const text =
       role === "unknown"

@@ -315,6 +315,8 @@ function tipFor(trial, what, time) {
   if (what.check !== undefined) return checkTip(trial.checks[what.check]);
   if (what.story !== undefined) return [trial.story[what.story][2], seconds(trial.story[what.story][1])];
   if (what.alarm !== undefined) return [`${SIGNS[trial.alarms[what.alarm].kind]} ${trial.alarms[what.alarm].text}`];
+  if (what.track !== undefined) return trackTip(trial, what);
+  if (what.group !== undefined) return groupTip(trial, trial.groups[what.group], time);
   if (isClients(trial, what.server)) return ["clients"];
   const now = serverAt(trial, what.server, time);
   const election =
@@ -329,7 +331,10 @@ function tipFor(trial, what, time) {
 
 // --- keys and signs ---
 
-const RAFT = true; // marks the rows that only the picture of a Raft has
+// Conditions for the rows that only some pictures have.
+const RAFT = (trial) => trial.isRaft;
+const GROUPS = (trial) => trial.groups.length > 0;
+const RAFT_GROUPS = (trial) => RAFT(trial) && GROUPS(trial);
 
 const HELP = [
   ["← →, drag", "move; with shift, further"],
@@ -338,6 +343,7 @@ const HELP = [
   ["f", "the failure"],
   ["b", "the next broken rule, race or other alarm"],
   ["↑ ↓", "choose a server"],
+  ["g", "open or fold its group", GROUPS],
   ["n p", "its next, previous message"],
   ["e", "equal steps, or true time"],
   ["h", "heartbeats", RAFT],
@@ -356,6 +362,10 @@ const LEGEND = [
   ["sign heartbeat", "heartbeat: folded away at first", RAFT],
   ["sign snapshot", "InstallSnapshot: wide", RAFT],
   ["sign other", "another RPC", RAFT],
+  ["sign between", "a Call that only servers make, from one group to another", RAFT_GROUPS],
+  ["sign client", "a Call of a client, or of a server that calls another group as clients do", RAFT_GROUPS],
+  ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_GROUPS],
+  ["", "▸ a folded group: one lane for all its servers, without the messages among them", GROUPS],
   ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
   ["", "amber below a check: an attempt in vain, with the reason"],
   ["", "a dotted arrow: a reply; ✕  lost there"],
@@ -370,7 +380,7 @@ const LEGEND = [
 ];
 
 function fillHelp(trial) {
-  const applicable = (rows) => rows.filter(([, , isForRaft]) => trial.isRaft || !isForRaft);
+  const applicable = (rows) => rows.filter(([, , applies]) => !applies || applies(trial));
   const signs = applicable(LEGEND).map(([sign, words]) => make("li", {}, sign && make("span", { class: sign }), words));
   byId("keys").append(
     make("div", {}, make("h2", {}, "Keys"), table(applicable(HELP))),

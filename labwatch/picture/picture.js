@@ -1,16 +1,20 @@
 // Handle input: moving, zooming, filtering, selecting and searching. Draw at most once for each frame of the screen.
 
+const ROUTINE = ["heartbeat", "repeat"]; // the kinds of messages that are hidden at first
+
 class Picture {
   constructor(trial) {
     this.trial = trial;
     // message, mark, story, check, alarm, server, time, and the cursor's time; hover: a message; moment: the time of the
     // fields and logs that are shown
     this.chosen = { moment: trial.failed ?? trial.end };
-    this.filter = { kinds: new Set(KINDS.filter((kind) => kind !== "heartbeat")), servers: new Set(), term: 0 };
+    this.filter = { kinds: new Set(KINDS.filter((kind) => !ROUTINE.includes(kind))), servers: new Set(), term: 0 };
+    this.filter.oneKey = Boolean(trial.hasCallsOfKey && markedTrack(trial) && trial.message);
     this.view = { left: 0, scale: 1, axis: trueTime(trial) };
     this.canvas = byId("picture");
     this.painter = new Painter(this.canvas, trial);
     this.theme = readTheme();
+    connectGroups(this);
     this.applyFilter();
     this.resize();
     this.fitAll();
@@ -58,6 +62,7 @@ class Picture {
     this.room = width - layout.gutter; // px of the axis that are seen
     if (before) this.view.scale *= this.room / before;
     this.painter.resize(layout);
+    placeGroupButtons(this.painter);
     this.redraw();
   }
 
@@ -146,9 +151,9 @@ class Picture {
   showBefore(end) {
     const { trial } = this;
     if (end === undefined || end === null) return this.fitAll();
-    const elections = trial.elections.filter((e) => e.time < end);
+    const elections = trial.elections.filter((e) => e.time < end && !isFolded(trial, e.server)).sort((a, b) => a.time - b.time);
     const terms = [...new Set(elections.map((e) => e.term))].slice(-2);
-    const leads = trial.stretches.filter(([, begin, , role]) => role === "leader" && begin < end);
+    const leads = trial.stretches.filter(([server, begin, , role]) => role === "leader" && begin < end && !isFolded(trial, server));
     const isLed = leads.some(([server]) => {
       const now = serverAt(trial, server, end - 1);
       return now.role === "leader" && !now.cut;
@@ -209,10 +214,12 @@ class Picture {
 
   applyFilter() {
     const m = this.trial.messages;
-    const { kinds, servers, term } = this.filter;
+    const { kinds, servers, term, oneKey } = this.filter;
     for (let i = 0; i < m.count; i++) {
       const ofServers = !servers.size || servers.has(m.server[i]) || servers.has(m.to[i]);
-      m.shown[i] = kinds.has(KINDS[m.kindOf[i]]) && ofServers && (!term || m.term[i] === term);
+      const isWanted = ofServers && (!term || m.term[i] === term) && !(oneKey && m.isOfOtherKey[i]);
+      m.shown[i] = isWanted && kinds.has(KINDS[m.kindOf[i]]) && !isFoldedAway(this.trial, i);
+      m.isTick[i] = isWanted && !m.shown[i] && m.kind[i] === "repeat";
     }
     if (this.view.axis.step) this.setSteps(true);
     placeMessages(this.trial, this.view.axis);
@@ -225,11 +232,42 @@ class Picture {
     this.showFilter();
   }
 
+  toggleOneKey() {
+    this.filter.oneKey = !this.filter.oneKey;
+    this.applyFilter();
+    this.showFilter();
+  }
+
   showFilter() {
+    byId("one-key").setAttribute("aria-pressed", String(this.filter.oneKey));
     for (const button of document.querySelectorAll("[data-kind]"))
       button.setAttribute("aria-pressed", String(this.filter.kinds.has(button.dataset.kind)));
     for (const button of document.querySelectorAll("[data-server]"))
       button.setAttribute("aria-pressed", String(this.filter.servers.has(Number(button.dataset.server))));
+  }
+
+  // --- groups ---
+
+  setOpen(group, isOpen) {
+    if (!group || group.isOpen === isOpen) return;
+    group.isOpen = isOpen;
+    if (this.chosen.message !== undefined && isFoldedAway(this.trial, this.chosen.message)) this.choose(null);
+    this.applyFilter();
+    this.resize();
+  }
+
+  // Open or fold a group, and show its details.
+  toggleGroup(group, time = this.chosen.moment) {
+    if (!group) return;
+    this.setOpen(group, !group.isOpen);
+    this.choose({ group: group.index, server: group.servers[0], time });
+  }
+
+  // Select the item at a point. A folded group opens.
+  click(x, y) {
+    const what = this.painter.find(x, y);
+    if (what?.group === undefined) this.choose(what);
+    else this.toggleGroup(this.trial.groups[what.group], what.time);
   }
 
   // --- marking ---
@@ -237,6 +275,7 @@ class Picture {
   // Select an item that Painter.find returned, or nothing for null, and show its details.
   choose(what) {
     const { trial } = this;
+    for (const hidden of what ? serversToShow(trial, what) : []) this.setOpen(trial.groupOf[hidden], true);
     const server = what?.server ?? this.chosen.server;
     this.chosen = { ...what, server, cursor: this.chosen.cursor, moment: this.chosen.moment };
     const show = (found) => this.choose(found);
@@ -273,7 +312,13 @@ class Picture {
       this.chosen.time = trial.alarms[what.alarm].time;
       panel.replaceChildren(...alarmDetails(trial, what.alarm, show).filter(Boolean));
       this.reveal(this.chosen.time);
+    } else if (what.track !== undefined) {
+      panel.replaceChildren(...trackDetails(trial, what, show));
+      this.reveal(what.time);
+    } else if (what.group !== undefined) {
+      panel.replaceChildren(...groupDetails(trial, trial.groups[what.group], what.time, show));
     } else {
+      this.setOpen(trial.groupOf[what.server], true);
       panel.replaceChildren(...serverDetails(trial, what, show).filter(Boolean));
       this.reveal(what.time);
     }
@@ -293,13 +338,13 @@ class Picture {
       byId("panel").append(...fieldDetails(trial, { server, time: chosen.moment }, show));
     const marked = byId("panel").querySelector(".marked");
     if (marked) byId("panel").scrollTop += marked.getBoundingClientRect().top - byId("panel").getBoundingClientRect().top - 100;
-    fillLogs(trial, chosen.moment, show);
+    fillLogs(trial, chosen, show);
   }
 
   setLogs(on) {
     byId("logs").hidden = !on;
     byId("show-logs").setAttribute("aria-pressed", String(on));
-    fillLogs(this.trial, this.chosen.moment, (found) => this.choose(found));
+    fillLogs(this.trial, this.chosen, (found) => this.choose(found));
     this.resize();
   }
 
@@ -323,10 +368,12 @@ class Picture {
   }
 
   chooseServer(by) {
-    const n = this.trial.servers;
-    const server = this.chosen.server === undefined ? (by > 0 ? 0 : n - 1) : (this.chosen.server + by + n) % n;
+    const lanes = laneServers(this.trial);
+    const now = lanes.findLastIndex((first) => first <= this.chosen.server);
+    const server = lanes.at(now < 0 ? Math.min(by, 0) : (now + by) % lanes.length);
     this.choose({
       server,
+      group: isFolded(this.trial, server) ? this.trial.groupOf[server].index : undefined,
       time:
         this.chosen.time ??
         this.trial.failed ??
@@ -357,6 +404,7 @@ class Picture {
     this.filter.kinds.add(KINDS[this.trial.messages.kindOf[i]]);
     this.filter.servers.clear();
     this.filter.term = 0;
+    this.filter.oneKey &&= !this.trial.messages.isOfOtherKey[i];
     byId("term").value = "0";
     this.applyFilter();
     this.showFilter();
@@ -381,8 +429,12 @@ function connectTools(picture) {
   click("steps", () => picture.setSteps(!picture.view.axis.step));
   click("show-logs", () => picture.setLogs(byId("logs").hidden));
   byId("show-logs").hidden = !trial.fields?.log;
+  click("one-key", () => picture.toggleOneKey());
+  byId("one-key").hidden = !trial.hasCallsOfKey;
+  if (trial.hasCallsOfKey) byId("one-key").textContent = `only key ${quoted(trial.history.key)}`;
   byId("failure").hidden = !trial.alarms.length;
   const names = { vote: "votes", entries: "entries", heartbeat: "heartbeats", snapshot: "snapshots", other: "other" };
+  Object.assign(names, { repeat: "repeated", client: "client calls", between: "between groups" });
   for (const kind of KINDS) {
     const count = trial.messages.kind.filter((k) => k === kind).length;
     if (!count) continue;
@@ -453,6 +505,7 @@ function connectKeys(picture) {
     e: () => picture.setSteps(!picture.view.axis.step),
     n: () => picture.step(picture.chosen.server ?? 0, 1),
     p: () => picture.step(picture.chosen.server ?? 0, -1),
+    g: () => picture.toggleGroup(picture.trial.groupOf[picture.chosen.server ?? 0]),
     h: () => picture.toggle(picture.filter.kinds, "heartbeat"),
     l: () => picture.trial.fields?.log && picture.setLogs(byId("logs").hidden),
     "/": () => byId("search").focus(),
@@ -501,7 +554,7 @@ function connectPointer(picture) {
     pointers.set(event.pointerId, [x, y]);
   });
   canvas.addEventListener("pointerup", (event) => {
-    if (pointers.delete(event.pointerId) && moved <= 3) picture.choose(picture.painter.find(...at(event)));
+    if (pointers.delete(event.pointerId) && moved <= 3) picture.click(...at(event));
   });
   canvas.addEventListener("pointercancel", (event) => pointers.delete(event.pointerId));
   canvas.addEventListener("pointerleave", () => {
@@ -571,6 +624,7 @@ async function start() {
   connectPointer(picture);
   picture.toFirstAlarm();
   picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
+  if (trial.groups.length && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
   picture.toFirstAlarm();
   picture.drawNow();
   picture.drawn = performance.now(); // ms since the page was asked for

@@ -39,11 +39,11 @@ class LogLayout(NamedTuple):
 
 
 class Narrator(ABC, Generic[CallType]):
-    """Describes the events of one finished trial. Callers escape its texts."""
+    """Describes the events of one finished trial, or of one of its groups. Callers escape its texts."""
 
     protocol: ClassVar[str] = ""  # for the header of a journal
     delivered: ClassVar[str] = "answered"  # the result of a Call that columns only count, if it got a reply
-    late: ClassVar[float] = 0.005  # s after which columns show the delay of a reply, which later rows may precede
+    late: float = 0.005  # s after which columns show the delay of a reply, which later rows may precede
     calls: dict[int, CallType]  # those that views show, by number
 
     @abstractmethod

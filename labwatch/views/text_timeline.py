@@ -42,6 +42,7 @@ from labwatch import journal as j
 from labwatch.released_names import narrator_for
 from labwatch.state.recording import Change
 from labwatch.trial_model import Call, handlers_of
+from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, fields_of_reply, method_name
 
 NARROW = 20  # the minimum width of a column in characters
@@ -112,7 +113,7 @@ def columns(
     """
     events = journal.events
     servers = max((e.server + 1 for e in events if isinstance(e, j.OfServer)), default=0)
-    narration = (narrator or narrator_for())(events)
+    narration = narrate(narrator or narrator_for(), events, journal.groups)
     has_clients = any(call.sent.server < 0 for call in narration.calls.values())
     rows = [row for row in _RowBuilder(events, servers, narration, changes).rows if row.text]
     rows += [_Row(time, None, text) for time, text in marks]

@@ -96,4 +96,5 @@ SHARDED_LAB = Lab(
     sign_of_tests=r"TestHunt4B|shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
     yields_parts=True,
     sign_of_package="def use_controller(",
+    tracks=Lazy("labrun.labs.lab4.ownership:describe_ownership"),
 )

@@ -40,7 +40,8 @@ class PictureTrial(FakeTrial):
 
     def elects(self, server: int, term: int, voters: list[int], absent: list[int]) -> dict[int, Event]:
         """Let a server request all votes and send heartbeats. Return the event in which each vote arrives, by voter."""
-        calls = {to: self.sends(server, to, "RequestVote", Term=term, CandidateId=server) for to in [*voters, *absent]}
+        me = server - next(group.start for group in self.journal.groups if server in group)
+        calls = {to: self.sends(server, to, "RequestVote", Term=term, CandidateId=me) for to in [*voters, *absent]}
         votes = {}
         for to in voters:
             self.answers(calls[to], Term=term, VoteGranted=True)
@@ -107,6 +108,30 @@ def two_votes() -> PictureTrial:
             "events": [first[0].number, second[0].number],
         }
     ]
+    return fake
+
+
+def three_groups(**header: Any) -> PictureTrial:
+    """Servers 0, 4 and 8 lead their groups. A client calls 4 and 8, and 4 retries a Call to 8. Then servers fail."""
+    fake = PictureTrial(**header)
+    fake.add_group(3)
+    fake.add_group(3)
+    for term, (leader, *voters) in enumerate([(0, 1, 2), (4, 3, 5), (8, 6, 7)], 1):
+        fake.elects(leader, term, voters, [])
+    fake.now += 0.3
+    fake.connect_ends(-1, [4, 8])
+    fake.connect_ends(4, [8])
+    for to, key in ((4, "a"), (8, "b")):
+        fake.answers(fake.sends(-1, to, "Get", Key=key), Value="")
+    for number in range(25):
+        fake.answers(fake.sends(4, 8, "Install", Shard=1, Number=number), Err="not ready")
+    fake.crash(3)
+    fake.journal.partitioned([3, 4], [5])
+    fake.journal.connected(5, True)
+    for server in range(3):
+        fake.crash(server)
+    fake.now += 0.5
+    fake.journal.ended_trial()
     return fake
 
 

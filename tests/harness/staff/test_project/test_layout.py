@@ -23,8 +23,10 @@ FOLDERS = {
         "messages journal stored_journal trial_model",
         "source",
         "state",
-        "findings views",
-        "detectors groups picture",
+        "findings",
+        "groups",
+        "views",
+        "detectors picture",
         "grouped_trial",
     ],
     "labrun": [

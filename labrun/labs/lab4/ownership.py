@@ -1,0 +1,104 @@
+"""The owner of each shard over time, as tracks for the picture (schema: labwatch.journal).
+
+The harness sees when a Join, Leave or Move returns, but only the controller knows the new configuration. A Query for
+the picture would change the trial. So the configurations come from the Queries that the trial has made anyway: from
+the results of the test's own, and from the controller's replies to all others, whatever their methods are called.
+A configuration that is in none of these is shown as unknown.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import labgob
+from labwatch import journal as j
+from shardkv.api import NShards, key2shard
+
+if TYPE_CHECKING:
+    from shardctrler._harness.client import ControllerOperation
+    from shardkv.config import Trial
+
+TITLE = "the owner of each shard in the controller's newest configuration; the shard's data may still be elsewhere"
+MAX_DEPTH = 3  # of a configuration within a reply
+
+Sighting = tuple[float, int, Sequence[int]]  # a time (s) at which a configuration existed, its number, and its gids
+
+
+def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a row with the configurations' numbers, and a row for each shard. Mark the shard of a key in question."""
+    controller = next(iter(journal.groups), range(0))
+    configs = _configurations(trial.controller_history, _in_replies(journal.events, controller))
+    key = _key_in_question(evidence["history"])
+    rows = [{"name": "configuration", "values": [(time, str(number)) for time, number, _ in configs]}]
+    for shard in range(NShards):
+        owners = [(time, _name_of(gids[shard]) if gids else "unknown") for time, _, gids in configs]
+        note = f"key {key!r}" if key is not None and key2shard(key) == shard else ""
+        rows.append({"name": f"shard {shard}", "note": note, "values": owners})
+    return {"title": TITLE, "rows": rows}
+
+
+def _key_in_question(history: Mapping[str, Any]) -> str | None:
+    """Return the key of a history (kvraft._harness.history.describe) if it is wrong, or has an open operation."""
+    is_open = any(returned is None for *_, returned, _ in history.get("operations", ()))
+    return history["key"] if is_open or history.get("verdict") == "illegal" else None
+
+
+def _name_of(gid: int) -> str:
+    return f"group {gid}" if gid else "no group"
+
+
+def _configurations(history: Sequence[ControllerOperation], replies: Iterator[Sighting]) -> list[Sighting]:
+    """Return the configurations in order, each with the first time at which it is known to exist, and gids or ()."""
+    changes = sorted(operation.returned for operation in history if operation.kind != "Query")
+    sightings: list[Sighting] = [(0.0, 0, [0] * NShards), *replies]
+    sightings += [(query.returned, query.result.Num, query.result.Shards) for query in history if query.result]
+    sightings += [(time, number, ()) for number, time in enumerate(changes, 1) if time < math.inf]
+    found: dict[int, tuple[float, Sequence[int]]] = {}
+    for time, number, gids in sorted(sightings, key=lambda sighting: sighting[0]):
+        first_time, first_gids = found.get(number, (time, ()))
+        found[number] = first_time, first_gids or gids
+    configs: list[Sighting] = []
+    next_time = math.inf
+    for number, (time, gids) in sorted(found.items(), reverse=True):
+        next_time = min(time, next_time)
+        configs.append((next_time, number, gids))
+    return configs[::-1]
+
+
+def _in_replies(events: Sequence[j.Event], controller: range) -> Iterator[Sighting]:
+    """Yield the configurations in the replies of the controller's servers."""
+    seen = set()
+    for event in j.before_clean_up(events):
+        if type(event) is j.Ended and event.server in controller and event.reply and event.reply not in seen:
+            seen.add(event.reply)
+            try:
+                reply = labgob.decode_plain(event.reply)
+            except labgob.LabgobError:
+                continue
+            yield from ((event.time, number, gids) for number, gids in _find_configs(reply, MAX_DEPTH))
+
+
+def _find_configs(value: Any, depth: int) -> Iterator[tuple[int, Sequence[int]]]:
+    """Yield the number and the gids of each part of a reply that has a gid for each shard beside a number.
+
+    The number is the field with "num" in its name, or else the only integer.
+    """
+    if depth == 0 or not isinstance(value, (dict, list, tuple)):
+        return
+    fields = value if isinstance(value, dict) else dict(enumerate(value))
+    integers = {str(name): part for name, part in fields.items() if type(part) is int}
+    numbers = [part for name, part in integers.items() if "num" in name.lower()] or list(integers.values())
+    for part in fields.values():
+        if not _has_gids(part):
+            yield from _find_configs(part, depth - 1)
+        elif len(numbers) == 1 and numbers[0] > 0:
+            yield numbers[0], [part[shard] for shard in range(NShards)]
+
+
+def _has_gids(value: Any) -> bool:
+    """Whether the value is a list with an integer for each shard, or such a dict."""
+    if isinstance(value, dict) and value.keys() == set(range(NShards)):
+        value = list(value.values())
+    return isinstance(value, (list, tuple)) and len(value) == NShards and all(type(gid) is int for gid in value)
