@@ -15,7 +15,7 @@ from shardctrler.api import Config, NShards
 
 
 class Violation(NamedTuple):
-    message: str  # equal for all violations of one invariant
+    message: str  # apart from numbers, equal for all violations of one invariant
     facts: str
 
 
@@ -73,7 +73,7 @@ def _wrong_numbers(answers: Sequence[_Answer], changes: _Changes) -> Iterator[Vi
             yield Violation("Query has returned another configuration", told)
         if config.Num > (most := changes.most(query)):
             facts = f"{told}, but the number of Joins, Leaves and Moves until then is {most}"
-            yield Violation("there are more configurations than changes: was one executed twice?", facts)
+            yield Violation("there are more configurations than changes", facts)
         if config.Num == asked:
             continue
         earlier = bisect.bisect_left(returns, query.called)
@@ -121,7 +121,7 @@ def _problem_of_shards(old: Config, new: Config, change: ControllerOperation) ->
         return "the shards are not even after Join or Leave"
     moves = sum(before != after for before, after in zip(old.Shards, new.Shards, strict=True))
     if old.Groups and moves > (fewest := fewest_moves(old.Shards, list(new.Groups))):
-        return f"non-minimal transfer: {moves} of the shards have moved, where {fewest} would do"
+        return f"non-minimal transfer of {moves} shards, where {fewest} would do"
     return ""
 
 

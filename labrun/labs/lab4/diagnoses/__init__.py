@@ -9,7 +9,7 @@ from __future__ import annotations
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses import elections, progress
 from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress
-from labrun.labs.lab4.diagnoses import hangs, results
+from labrun.labs.lab4.diagnoses import hangs, invariants, results
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -36,6 +36,7 @@ DETECTORS_OF_CONTROLLER: list[Detector[ShardedTrial]] = [
     *in_each_group(*of_service(service_progress.service_stopped_reading, service_progress.handler_waits)),
     *in_each_group(*general.DISTORTIONS),
     *in_each_group(*only_if(GroupTrial.is_stalled, *OF_STALLED_RAFT)),
+    *only_if(invariants.has_failed_by_controller_history, invariants.wrong_controller_history),
     results.wrong_configuration,
 ]
 """For part 4A."""
@@ -44,6 +45,8 @@ DETECTORS: list[Detector[ShardedTrial]] = [*DETECTORS_OF_CONTROLLER, results.wro
 
 INSPECTIONS: list[Detector[ShardedTrial]] = [
     *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),
+    invariants.wrong_controller_history,
+    invariants.wrong_history,
     locks.call_blocks_handlers,
     *general.INSPECTIONS,
 ]

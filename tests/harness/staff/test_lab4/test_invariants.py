@@ -51,7 +51,7 @@ def after_two_joins(shards, groups=BOTH):
         ([JOIN_1, JOIN_2, (2, SECOND), ("Move", 0, 2), (3, Config(3, SECOND.Shards, BOTH))], "Move must"),
         (
             [JOIN_1, JOIN_2, (2, SECOND), ("Join", {3: []}), (3, Config(3, [1, 1, 1, 1, 2, 2, 2, 3, 3, 3], BOTH | {3: []}))],
-            "4 of the shards have moved, where 3 would do",
+            "4 shards, where 3 would do",
         ),
     ],
 )  # fmt: skip

@@ -135,3 +135,30 @@ def test_references_pass_random_scenarios(part):
     for seed in range(4):
         outcome = execute(target(part), target(part).plan.generate(Random(seed)), seed)
         assert outcome.kind is None, outcome.message
+
+
+UNCHECKED_RESULTS = """
+import pytest
+
+@getattr(pytest.mark, "4B")
+def TestWithoutChecks(make_config):
+    with make_config(3) as cfg:
+        ck = cfg.makeClient()
+        for g in range(3):
+            cfg.join(g)
+            cfg.mck.Query(-1)
+        ck.Append("a", "1")
+        ck.Append("a", "2")
+        ck.Get("a")
+"""
+
+
+@pytest.mark.release
+def test_inspections_read_both_histories_of_a_passing_trial(lab):
+    source = "from shardkv.client import *\nfrom shardkv.server import StartServer\n\nClerk.Append = Clerk.Put\n"
+    options = f"--shardkv={lab.solution(source, 'mine.py')}", f"--shardctrler={BROKEN / 'deals_all_shards_again.py'}"
+    result = lab.run_quick(*options, "--sim", "--inspect", "--seed=1", source=UNCHECKED_RESULTS)
+    result.assert_outcomes(passed=1)
+    said = " ".join(result.stdout.str().split())
+    assert "non-minimal transfer of 6 shards, where 3 would do" in said
+    assert "the history is not linearizable" in said
