@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 import labrpc
 from labrpc.harness.leaks import end_current_thread
@@ -16,7 +16,7 @@ class NamedEnds:
     The end `nowhere` stands for names that no server has. All its Calls fail.
     """
 
-    def __init__(self, ends: dict[str, labrpc.ClientEnd], nowhere: labrpc.ClientEnd) -> None:
+    def __init__(self, ends: Mapping[str, labrpc.ClientEnd], nowhere: labrpc.ClientEnd) -> None:
         self.ends = ends
         self.nowhere = nowhere
 

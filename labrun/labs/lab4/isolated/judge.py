@@ -28,6 +28,6 @@ class ShardJudge(ControllerJudge):
     def create(self, role: str, number: int, ends: Sequence[Any], *args: Any) -> Any:
         """Hand plain ends to the process, which makes its own `make_end` and MortalEnds of them."""
         classes = self.world.import_module("shardkv._harness.ends")
-        args = wire.replace_each(classes.NamedEnds, args, lambda make_end: (make_end.ends, make_end.nowhere))
+        args = wire.replace_each(classes.NamedEnds, args, lambda make_end: (dict(make_end.ends), make_end.nowhere))
         args = wire.replace_each(classes.MortalEnd, args, lambda mortal: mortal.end)
         return super().create(role, number, ends, *args)
