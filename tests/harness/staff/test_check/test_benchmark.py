@@ -32,6 +32,7 @@ def test_second_run_measures_only_what_is_missing_or_had_a_lower_cap(tmp_path: P
     file = tmp_path / "results.jsonl"
     earlier = [measurement("found", 3), measurement("low", 10, "cap"), measurement("high", 20, "cap")]
     file.write_text("".join(f"{json.dumps(asdict(m))}\n" for m in earlier))
+    monkeypatch.setattr(benchmark, "warm_up", lambda *_: None)
     monkeypatch.setattr(benchmark, "measure", lambda checkout, mistake, *_: measurement(mistake.path.stem, 15))
     cases = [(Mistake("2A", Path(f"{name}.py")), 1) for name in ("found", "low", "high", "missing")]
     benchmark.measure_missing(file, [Path("new")], cases, cap=20, budget=100)
