@@ -74,7 +74,7 @@ def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict,
 
 def test_grader_says_that_the_raft_is_missing(tmp_path: Path) -> None:
     (ann,) = look([folder(tmp_path / "ann", {**piece("shardctrler", "a"), **piece("shardkv", "b")})])
-    assert ann.reason.startswith("the submission holds no file that offers Make, only a/client.py")
+    assert ann.reason.startswith("the folder ann holds no file that offers Make, only a/client.py")
 
 
 def test_grader_tells_which_of_two_folders_counts(tmp_path: Path) -> None:
