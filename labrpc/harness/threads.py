@@ -129,6 +129,7 @@ class Stacks:
         frames = self._frames[thread]
         own = list(filter(is_of_program, frames))
         inner = frames[: frames.index(own[0])] if own else []
+        inner = [f for f in inner if _is_visible(f) or "<locals>" not in f.f_code.co_qualname]  # without our wrappers
         return ThreadFacts(
             self.name(thread),
             thread.ident or 0,

@@ -9,6 +9,8 @@ from labwatch.state.recorder import Recorder
 from labwatch.state.recording import Origin, Owner, Recording
 from labwatch.state.values import Object, Value
 
+__tracebackhide__ = True  # a thread that waits in applyCh is at the solution's line, not in here
+
 
 @dataclass(frozen=True, slots=True)
 class Put:

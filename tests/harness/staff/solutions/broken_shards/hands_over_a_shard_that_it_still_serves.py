@@ -5,6 +5,7 @@ The group serves these shards in between, and the new owner never gets those wri
 Part: 4B
 Caught by: TestConcurrent1: Get(N): expected:
 Rate: 80%
+Cause: wrong result
 """
 
 import shardkv.server as base

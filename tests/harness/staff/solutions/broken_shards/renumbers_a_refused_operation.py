@@ -5,6 +5,7 @@ An earlier try may have been executed before the shard left. To the new owner, t
 Part: 4B
 Caught by: TestUnreliable2: Get(N): expected:
 Rate: 20%
+Cause: repeats with another number
 """
 
 import time

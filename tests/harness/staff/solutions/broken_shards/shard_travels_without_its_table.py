@@ -5,6 +5,7 @@ If a reply is lost and the shard moves, the new owner executes the repeated oper
 Part: 4B
 Caught by: TestUnreliable2: Get(N): expected:
 Rate: 80%
+Cause: executed twice
 """
 
 import shardkv.server as base

@@ -5,6 +5,8 @@ The groups then disagree about who sends a shard to whom, and wait for ever.
 Part: 4B
 Caught by: TestConcurrent1: has not returned
 Rate: 70%
+Cause: hanging operation
+Cause: wrong result
 """
 
 import _with_state
