@@ -51,10 +51,11 @@ def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
     state = trial.state
     of_clerk = [call for call in trial.evidence.harness.clerk_calls if call.operation is hang.operation]
     of_leader = [call for call in of_clerk if call.server in {group.leader for group in groups}]
+    # Each group's first fact comes first, and its second one last.
     of_groups = [_configuration_of(state, group, hang.config.Num) for group in groups]
     facts = chain(
         *(islice(facts, 1) for facts in of_groups),
-        *(islice(last_decision_for(state, call), 1) for call in (of_leader or of_clerk)[-1:]),
+        islice(last_decision_for(state, (of_leader or of_clerk)[-1]), 1) if of_clerk else (),
         *(_decision_of_handler(state, _most_telling(trial, calls)) for calls in current),
         *(islice(facts, 1) for facts in of_groups),
     )

@@ -82,7 +82,7 @@ LOCKED_QUERY = """
 """
 REFUSING = """
     def InstallShards(self, args, reply):
-        if args.Num > 0:
+        if self.gid == 101:
             reply.Err = ErrNotReady
 """
 
@@ -148,7 +148,7 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     (cause,) = failure.causes
     assert re.search(r"group 100 sent InstallShards\(Num=2\) to group 101 .* answered \(Err='ErrNotReady'\)", cause)
     assert "leads group 101, and has had configuration 2 in state.Current" in failure.facts
-    assert re.search(rf"service [678] .*`args.Num > 0` was true.*{line_with('args.Num > 0', mine)}", failure.facts)
+    assert re.search(rf"service [678] .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)
     assert failure.threads.count("Raft.ticker") == 1
