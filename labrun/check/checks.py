@@ -28,7 +28,7 @@ TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=2, slowdown=5)
 HUNT = Check("hunt", (), weight=4)
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
-ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=4, waits_for_tests=True)
+ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
 
 ORDER = [check.name for check in (TESTS, STEPS, HUNT, RACE, ISOLATED, REAL)]

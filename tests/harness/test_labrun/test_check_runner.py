@@ -184,7 +184,7 @@ def costs_of(seconds: dict[str, float]) -> Verdict:
 
 
 def test_long_trials_begin_early_if_they_would_not_fit_as_the_last_ones() -> None:
-    machine = Machine(costs_of({"TestZ2C": 75 / RACE.slowdown}))
+    machine = Machine(costs_of({"TestZ2C": 75 / ISOLATED.slowdown}))
     assert "Done" in text_of(machine.check())
 
 

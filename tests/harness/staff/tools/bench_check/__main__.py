@@ -15,7 +15,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from random import Random
 
-from labgrade.commands.gallery import bugs
+from labgrade.commands.gallery import FOLDERS, bugs
 from labrun import HOME, PACKAGES
 from labrun.check.checks import ORDER
 from labrun.labs import lab_of_part
@@ -35,9 +35,8 @@ class Mistake:
     path: Path
 
     def path_in(self, checkout: Path) -> Path:
-        """Return the checkout's own copy, if it has one: the gallery's solutions build on the reference solution."""
-        copy = checkout / self.path.relative_to(HOME) if self.path.is_relative_to(HOME) else self.path
-        return copy if copy.exists() else self.path
+        """Return the checkout's own copy of a solution of the gallery, which builds on its reference solution."""
+        return checkout / self.path.relative_to(HOME) if self.path.parent in FOLDERS else self.path
 
 
 @dataclass(frozen=True)
@@ -170,7 +169,8 @@ def main() -> None:
     checkouts = [options.beside.resolve()] if options.beside else []
     if not options.only_beside:
         checkouts.append(HOME)
-    mistakes = [*rare_mistakes(), *options.also]
+    mistakes = [m for m in rare_mistakes() if all(m.path_in(checkout).exists() for checkout in checkouts)]
+    mistakes += options.also
     mistakes.sort(key=lambda mistake: Random(mistake.path.stem).random())  # a run that is cut short has a fair sample
     cases = [(mistake, seed) for seed in range(1, options.seeds + 1) for mistake in mistakes]
     measure_missing(options.results, checkouts, cases, options.cap, options.budget)
