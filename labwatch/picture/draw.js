@@ -484,7 +484,7 @@ class Painter {
     return true;
   }
 
-  // Write the labels of messages where there is room. The selected messages come first.
+  // Write the labels of messages where there is room. The selected messages come first, then those between groups.
   drawLabels() {
     const { chosen } = this;
     this.c.font = `10px ${FONT}`;
@@ -492,7 +492,8 @@ class Painter {
     this.words.forEach((word) => this.putText(...word));
     const labelled = new Set(this.marked());
     if (chosen.hover !== undefined) labelled.add(chosen.hover);
-    if (this.seen <= MOST_LABELS) for (let k = 0; k < this.seen; k++) labelled.add(this.inView[k]);
+    const all = this.seen <= MOST_LABELS ? this.inView.subarray(0, this.seen) : [];
+    for (const i of [...all.filter((i) => this.trial.messages.kind[i] === "between"), ...all]) labelled.add(i);
     for (const i of labelled) this.putLabels(i);
   }
 

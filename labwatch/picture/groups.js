@@ -5,8 +5,9 @@ const HEADING = 18; // px above the lanes of an open group
 const GROUP_HUES = [235, 55, 325, 145, 10, 190, 280, 100];
 const RECENT = 2e6; // us for which the details of a group list its Calls
 const MAX_TALLIES = 8; // in one list of these details
+const MAX_ANSWERS = 4; // of each
 const MAX_REPEATS = 3; // kinds of repeated Calls that a lane names
-const MAX_ANSWER = 50; // characters of their answers
+const LONG_ANSWER = 50; // characters, from which on the lane leaves an answer out
 
 function prepareGroups(trial) {
   const namesOf = ({ first, servers }) => (servers > 1 ? `servers ${first} to ${first + servers - 1}` : `server ${first}`);
@@ -194,12 +195,12 @@ function drawRepeats(painter) {
   }
 }
 
-// Such as "12 × Get to group 100 → (Err='ErrWrongGroup')", with the last answer if that is short.
-function describeRepeats(trial, { calls }) {
-  const last = calls.at(-1);
-  const answer = answerOf(trial, calls.findLast((i) => trial.messages.back[i] !== NEVER) ?? last);
-  const text = `${calls.length} × ${methodOf(trial, last)} to ${partyOf(trial, trial.messages.to[last])}`;
-  return answer.length > MAX_ANSWER ? text : `${text} → ${answer}`;
+// Such as "12 × Get to group 100 → (Err='ErrWrongGroup')", with the answer if most Calls got it and it is short.
+function describeRepeats(trial, { calls, answers }) {
+  const text = `${calls.length} × ${methodOf(trial, calls[0])} to ${partyOf(trial, trial.messages.to[calls[0]])}`;
+  const [answer, count] = [...answers].find(([, count]) => count > calls.length / 2) ?? [];
+  if (!answer || answer.length > LONG_ANSWER) return text;
+  return `${text} → ${count < calls.length ? "mostly " : ""}${answer}`;
 }
 
 // --- the clients' Calls for one key ---
@@ -248,7 +249,8 @@ function groupDetails(trial, group, time, show) {
   const row = ({ calls, answers }) => {
     const i = calls.at(-1);
     const route = `${methodOf(trial, i)}: ${partyOf(trial, m.server[i])} → ${partyOf(trial, m.to[i])}`;
-    const lines = [...answers].slice(-3).map(([answer, count]) => make("div", { class: "quiet" }, `${count} × ${answer}`));
+    const frequent = [...answers].sort((a, b) => b[1] - a[1]).slice(0, MAX_ANSWERS);
+    const lines = frequent.map(([answer, count]) => make("div", { class: "quiet" }, `${count} × ${answer}`));
     return make("li", {}, make("button", { title: "show the last one", onclick: () => show({ message: i }) }, route, ...lines));
   };
   const section = (title, ends) => {
