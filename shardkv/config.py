@@ -61,6 +61,7 @@ class Trial(shardctrler.config.Trial):
         return Config(self, n, unreliable, maxraftstate)
 
     def evidence(self) -> dict[str, Any]:
+        """Describe the history of the key whose operation hangs, or else of a wrong or a busy key."""
         if self.hang and self.hang.operation:
             key = self.hang.operation.key
             return {"history": describe([operation for operation in self.history if operation.key == key])}

@@ -70,6 +70,8 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     Without the lab's `narrator`, the journal's header decides how messages and roles are described.
     """
     first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
+    if isinstance(first, dict) and first.get("history") == {}:  # no operation has been recorded
+        del first["history"]
     head = converted(first, Head) or Head()
     events = read_events(others, head.unsent)
     narrator = narrator or narrator_for(head.protocol)

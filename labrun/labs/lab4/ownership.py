@@ -30,7 +30,7 @@ def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, 
     """Return a row with the configurations' numbers, and a row for each shard. Mark the shard of a key in question."""
     controller = next(iter(journal.groups), range(0))
     configs = _configurations(trial.controller_history, _in_replies(journal.events, controller))
-    key = _key_in_question(evidence["history"])
+    key = _key_in_question(trial, evidence["history"])
     rows = [{"name": "configuration", "values": [(time, str(number)) for time, number, _ in configs]}]
     for shard in range(NShards):
         owners = [(time, _name_of(gids[shard]) if gids else "unknown") for time, _, gids in configs]
@@ -39,10 +39,11 @@ def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, 
     return {"title": TITLE, "rows": rows}
 
 
-def _key_in_question(history: Mapping[str, Any]) -> str | None:
-    """Return the key of a history (kvraft._harness.history.describe) if it is wrong, or has an open operation."""
-    is_open = any(returned is None for *_, returned, _ in history.get("operations", ()))
-    return history["key"] if is_open or history.get("verdict") == "illegal" else None
+def _key_in_question(trial: Trial, history: Mapping[str, Any]) -> str | None:
+    """Return the key of the operation that hangs, or of a wrong history."""
+    if trial.hang and trial.hang.operation:
+        return trial.hang.operation.key
+    return history["key"] if history.get("verdict") == "illegal" else None
 
 
 def _name_of(gid: int) -> str:

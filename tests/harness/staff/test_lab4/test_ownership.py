@@ -31,14 +31,16 @@ def TestMoves(make_config):
         for key in "abbb":  # the history would show "b", which has more operations
             clerk.check(key, "1")
         cfg.sleep(0.5)
-        cfg.ShutdownGroup(1)
         if HANGS:
+            for group in (*cfg.groups, cfg.controller):  # ten seconds of their heartbeats would take long
+                for i in group.All():
+                    group.ShutdownServer(i)
             clerk.Get("a")
 """
 
 
 def owners(fake: PictureTrial, history: list[ControllerOperation], row: str) -> list[tuple[float, str]]:
-    tracks = describe_ownership(SimpleNamespace(controller_history=history), fake.journal, {"history": {}})
+    tracks = describe_ownership(SimpleNamespace(controller_history=history, hang=None), fake.journal, {"history": {}})
     return [(round(time, 1), value) for time, value in next(r for r in tracks["rows"] if r["name"] == row)["values"]]
 
 

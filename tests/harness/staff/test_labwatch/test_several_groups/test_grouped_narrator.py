@@ -48,3 +48,8 @@ def test_only_a_call_without_news_counts_as_repeated():
 def test_picture_ignores_groups_that_are_not_in_a_row(sizes):
     groups = [{"name": "g", "first": first, "servers": servers} for first, servers in sizes]
     assert page_data(page(three_groups(groups=groups).lines()))["groups"] == []
+
+
+def test_picture_keeps_its_header_if_no_operation_was_recorded():
+    data = page_data(page(three_groups(message="Get('a') has not returned", history={}).lines()))
+    assert (data["message"], len(data["groups"]), data["history"]) == ("Get('a') has not returned", 3, None)
