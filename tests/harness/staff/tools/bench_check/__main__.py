@@ -104,6 +104,8 @@ def measure_missing(
     known, bytecode = read_measurements(file), file.resolve().with_suffix(".bytecode")
     done = {key for key, m in known.items() if m.ending != "cap" or m.seconds >= cap}
     missing = [(c, m, seed) for m, seed in cases for c in checkouts if (str(c), m.path.stem, seed) not in done]
+    if budget <= 0:
+        return
     for checkout in {checkout for checkout, _, _ in missing}:
         warm_up(checkout, bytecode)
     for checkout, mistake, seed in missing:
@@ -162,7 +164,9 @@ def main() -> None:
     parser.add_argument("--also", type=mistake_from, nargs="+", default=[], metavar="PART:FILE", help="more mistakes")
     parser.add_argument("--seeds", type=int, default=1, help="for each mistake (1)")
     parser.add_argument("--cap", type=float, default=40, help="s of processor time for one check (40)")
-    parser.add_argument("--budget", type=float, default=math.inf, help="s of processor time for this run")
+    parser.add_argument(
+        "--budget", type=float, default=math.inf, help="s of processor time for this run; 0 only prints"
+    )
     options = parser.parse_args()
     if options.only_beside and not options.beside:
         parser.error("--only-beside requires --beside")
