@@ -15,7 +15,7 @@ from labsim.scheduler.core import SECOND
 from labsim.scheduler.wait_sampler import SHORT_WAIT, WakeUps
 from labwatch.source import Source
 
-COST_OF_POLL = 0.5  # in other wake-ups, which also encode and deliver messages
+COST_OF_POLL = 0.25  # in other wake-ups, which also encode and deliver messages
 MIN_SPEEDUP = 2.0  # a longer sleep then saves at least half of the time
 
 
