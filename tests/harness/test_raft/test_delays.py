@@ -33,8 +33,8 @@ class Raft:
 class Cluster:
     def __init__(self) -> None:
         self.net = labrpc.MakeNetwork(random.Random(1))
-        names = [[(i, j) for j in range(3)] for i in range(3)]
-        self.ends = {name: self.net.MakeEnd(name) for row in names for name in row}
+        names = [(i, j) for i in range(-1, 3) for j in range(3)]  # -1 is a client
+        self.ends = {name: self.net.MakeEnd(name) for name in names}
         for name in self.ends:
             self.net.Connect(name, name[1])
             self.net.Enable(name, True)
@@ -159,3 +159,15 @@ def test_held_service_stops_once_at_its_index(cluster: Cluster, monkeypatch: pyt
     getattr(cluster.delays, end)()
     service.join()
     cluster.delays.pause_service(1, 9)
+
+
+def test_reply_to_a_client_can_be_held(cluster: Cluster) -> None:
+    cluster.delays.hold_replies([0], [-1])
+    assert cluster.call(1, 0, "of a server")
+    assert not cluster.delays.wait_until_held(0)
+    thread = cluster.call_until_held(-1, 0, "of a client")
+    assert cluster.delays.wait_until_held(3600)
+    cluster.delays.lose()
+    thread.join()
+    assert cluster.results == {"of a server": True, "of a client": False}
+    assert cluster.rafts[0].received == ["of a server", "of a client"]
