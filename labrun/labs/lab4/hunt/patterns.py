@@ -115,6 +115,13 @@ def repeated_transfer(rng: Random) -> Iterator[Step]:
     yield NEWS
 
 
+def overtaken_reply(rng: Random) -> Iterator[Step]:
+    """The first replies of a transfer arrive after a further attempt has completed it."""
+    t = _transfer(rng)
+    yield from (*_before_first_request(t), STOP, replies(t.old, t.new), replies(t.new, t.old), RELEASE, HELD)
+    yield from (STOP, TRANSFER, RELEASE, NEWS)
+
+
 def late_transfer(rng: Random) -> Iterator[Step]:
     """A message of a transfer arrives after the next leaders have completed it."""
     t = _transfer(rng)
@@ -184,8 +191,9 @@ PATTERNS = [
     Pattern(steps, servers=(3,))
     for steps in (
         *(clerk_repeats_at_new_owner, clerk_repeats_during_transfer, clerk_repeats_after_restart),
-        *(write_behind_configuration, repeated_transfer, late_transfer, new_owner_cannot_commit),
-        *(old_owner_is_deposed, restart_during_transfer, restart_without_clients, restart_without_clients),
+        *(write_behind_configuration, repeated_transfer, overtaken_reply, late_transfer),
+        *(new_owner_cannot_commit, old_owner_is_deposed),
+        *(restart_during_transfer, restart_without_clients) * 2,  # each exposes its mistakes in half of its scenarios
         *(group_misses_changes, cut_off_from_controller, back_and_forth, everything_restarts),
     )
 ]

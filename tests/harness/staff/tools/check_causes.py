@@ -125,7 +125,12 @@ def _rafts(paths: list[Path]) -> Iterator[Raft]:
     for path in paths:
         files = sorted([*path.glob("[!_]*.py"), *path.glob("*/server.py")]) if path.is_dir() else [path]
         files = [path / "server.py"] if path / "server.py" in files else files
-        yield from (read(file) for file in files if "\nCaught by: nothing\n" not in file.read_text())
+        yield from (raft for raft in map(read, files) if not _names_no_test(raft.path.read_text()))
+
+
+def _names_no_test(source: str) -> bool:
+    """Whether a solution is a bug of the gallery for which no test is known to fail."""
+    return "\nCaught by: nothing\n" in source or re.search(r'\n\nPart: \w+\n"""', source) is not None
 
 
 def _tests(raft: Raft, whole_parts: bool) -> Sequence[str]:

@@ -1,6 +1,7 @@
 """A leader answers a transfer as soon as it has passed the shards to Raft, and the sender then deletes them.
 
 If that leader crashes or is deposed before the commit, no group has the shards.
+The lab's tests rarely stop a leader at this moment; a hunt does.
 
 Part: 4B
 Caught by: nothing

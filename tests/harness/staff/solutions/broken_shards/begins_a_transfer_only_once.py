@@ -1,9 +1,9 @@
 """Only the leader that has committed a configuration sends the shards that it moves.
 
 If this leader crashes or is deposed during the transfer, the next leader does not resume it.
+TestConcurrent3 often hangs.
 
 Part: 4B
-Caught by: nothing
 """
 
 import shardkv.server as base

@@ -1,9 +1,9 @@
 """Checks that the group serves a key before the write is in the log, but not when it is executed.
 
 A configuration can enter the log in between. The write then lands in a shard that has left.
+TestConcurrent3 sometimes reads a wrong value.
 
 Part: 4B
-Caught by: nothing
 """
 
 import _with_state

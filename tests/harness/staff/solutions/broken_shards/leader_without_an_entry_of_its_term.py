@@ -2,9 +2,9 @@
 
 Raft commits old entries only with one of the leader's term. After a restart, the group may wait for a shard that is in
 its log already. If no clerk comes to this group, it never takes the next configuration, and other groups wait for it.
+TestConcurrent3 sometimes hangs.
 
 Part: 4B
-Caught by: nothing
 """
 
 import shardkv.server as base

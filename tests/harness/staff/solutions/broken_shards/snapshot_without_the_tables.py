@@ -1,6 +1,7 @@
 """The snapshot contains the configuration and the data, but not which operations were executed.
 
 After a restart, a repeated operation is executed again.
+The lab's tests rarely restart a group between a write and its repetition; a hunt does.
 
 Part: 4B
 Caught by: nothing

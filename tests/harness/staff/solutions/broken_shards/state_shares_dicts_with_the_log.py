@@ -2,6 +2,7 @@
 
 The command stays in Raft's log, so later writes change the log. A server that gets the entry late, or reads it after a
 restart, sees the shard with writes that follow it in the log.
+The table against duplicates hides this from the tests; --inspect shows it.
 
 Part: 4B
 Caught by: nothing
