@@ -55,6 +55,8 @@ def find_wrong_steps(
     found: dict[object, WrongStep] = {}
     for invariant in INVARIANTS + OF_SAVED_STATE if saves else INVARIANTS:
         for wrong in (wrong for instance in instances for wrong in invariant(instance)):
+            if wrong.change and wrong.change.time > state.end:
+                continue  # the servers run on after a failure in the background, but instances lack those messages
             step = state.step_of.get(wrong.change) if wrong.change else None
             found.setdefault(step or wrong, wrong)
     return sorted(found.values(), key=lambda wrong: wrong.event.number)

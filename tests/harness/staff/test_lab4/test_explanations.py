@@ -85,6 +85,17 @@ REFUSING = """
         if self.gid == 101:
             reply.Err = ErrNotReady
 """
+DYING = """
+    def start(self):
+        super().start()
+        if (self.gid, self.me) == (101, 1):
+            base.threading.Thread(target=self.poll, name="poller 1", daemon=True).start()
+
+    def poll(self):
+        while self.state.Current.Num == 0:
+            self.dead.wait(0.1)
+        self.state.Shards[3]
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -191,6 +202,13 @@ def test_object_has_the_number_of_the_server_whose_persister_it_holds():
         assert number_of(server) == 1
         server.storage._server_number = 7
         assert number_of(server) == 7
+
+
+def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path):
+    failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
+    assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
+    assert "service 7  raised the exception" in failure.facts
+    assert failure.causes == ()
 
 
 # --- wrong results ---
