@@ -145,7 +145,8 @@ def old_owner_is_deposed(rng: Random) -> Iterator[Step]:
 def restart_during_transfer(rng: Random) -> Iterator[Step]:
     """Both groups restart in the middle of a transfer."""
     t = _transfer(rng, [100, 1000])
-    yield from (*_in_the_middle(rng, t), Step("restart", roles=t.old | t.new), STOP, rng.choice([LOSE, LOSE, RELEASE]))
+    yield from _before_first_request(t) if rng.random() < 0.6 else _in_the_middle(rng, t)
+    yield from (Step("restart", roles=t.old | t.new), STOP, rng.choice([LOSE, LOSE, RELEASE]))
     yield from _back(t)
 
 
@@ -193,7 +194,7 @@ PATTERNS = [
         *(clerk_repeats_at_new_owner, clerk_repeats_during_transfer, clerk_repeats_after_restart),
         *(write_behind_configuration, repeated_transfer, overtaken_reply, late_transfer),
         *(new_owner_cannot_commit, old_owner_is_deposed),
-        *(restart_during_transfer, restart_without_clients) * 2,  # each exposes its mistakes in half of its scenarios
+        *(restart_during_transfer, restart_without_clients) * 2,  # their mistakes do not show in each scenario
         *(group_misses_changes, cut_off_from_controller, back_and_forth, everything_restarts),
     )
 ]
