@@ -25,7 +25,7 @@ class Check:
 
 
 TESTS = Check("tests", ("--sim",), weight=3)
-STEPS = Check("steps", ("--sim", "--inspect"), weight=2, slowdown=5)
+STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
 HUNT = Check("hunt", (), weight=4)
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
