@@ -19,6 +19,7 @@ harness can combine any service with any controller and any Raft.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from kvraft.api import ApplyCh, ApplyMsg, Clerk, Make
 from labrpc import ClientEnd
@@ -39,17 +40,23 @@ def key2shard(key: str) -> int:
     return key.encode()[0] % NShards if key else 0
 
 
-_make_clerk: Callable[[Sequence[ClientEnd]], CtrlerClerk] | None = None
+@dataclass
+class _Controller:
+    """The controller of the current test. A test would fail if a function of this module itself were replaced."""
+
+    make_clerk: Callable[[Sequence[ClientEnd]], CtrlerClerk] | None = None
+
+
+_controller = _Controller()
 
 
 def MakeCtrlerClerk(ctrlers: Sequence[ClientEnd]) -> CtrlerClerk:
     """Make a clerk of the controller that the tests run with. Only one thread at a time may use a clerk."""
-    if _make_clerk is None:
+    if _controller.make_clerk is None:
         raise RuntimeError("MakeCtrlerClerk works only during a test: call it in StartServer or MakeClerk")
-    return _make_clerk(ctrlers)
+    return _controller.make_clerk(ctrlers)
 
 
 def use_controller(make_clerk: Callable[[Sequence[ClientEnd]], CtrlerClerk]) -> None:
     """Set the function that `MakeCtrlerClerk` calls. For the harness."""
-    global _make_clerk
-    _make_clerk = make_clerk
+    _controller.make_clerk = make_clerk

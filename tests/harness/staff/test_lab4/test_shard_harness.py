@@ -222,6 +222,18 @@ def test_reference_keeps_its_data_while_no_group_has_joined(tmp_path: Path) -> N
     run("TestOwn", file=own_test(tmp_path, body))
 
 
+def test_one_process_runs_several_trials_on_real_threads(lab) -> None:
+    source = """
+import pytest
+
+@getattr(pytest.mark, "4B")
+def TestOwn(make_config):
+    with make_config(3) as cfg:
+        cfg.makeClient()
+"""
+    lab.run_quick("-m", "4B", "-k", "TestOwn", "--trials", 2, source=source).assert_outcomes(passed=2)
+
+
 def test_key2shard_takes_the_first_byte() -> None:
     assert [key2shard(key) for key in ("", "0", "1", "2", "29", "é")] == [0, 8, 9, 0, 0, 0xC3 % 10]
 
