@@ -193,8 +193,9 @@ class Turns:
 
     def _take(self, frame: Any) -> None:
         if isinstance(frame, (wire.Done, wire.Mistake)):
-            self._answers[frame.id] = frame
-            self._scheduler.wake(self._waiting.pop(frame.id)[0], False)
+            if self._retired_at is None:  # otherwise `retire` has answered, while this frame was on its way
+                self._answers[frame.id] = frame
+                self._scheduler.wake(self._waiting.pop(frame.id)[0], False)
         elif isinstance(frame, wire.Where):
             threads = thread_states(self._scheduler.threads.values(), self._scheduler.current)
             self.send_soon(self.describe_threads(frame, stacks_of(threads)))

@@ -48,14 +48,14 @@ def fork_server():
     isolated_run.close()
 
 
-def run(test, *, file=None, kind=VirtualTrial, **folders):
+def run(test, *, file=None, kind=VirtualTrial, seed=1, **folders):
     """Run a test with the reference solutions, or with `folders` by package. Return what it printed."""
     lab = CONTROLLER_LAB if test in STEPS_OF_4A else SHARDED_LAB
     pieces = [find(str(folders.get(piece.package, piece.default)), HOME, piece) for piece in lab.pieces]
     lines = []
     with warnings.catch_warnings():
         warnings.simplefilter("error")  # such as a leak
-        kind(Solutions.of(*pieces), file or TESTS / lab.parts[0].file, test, 1, lines.append).run()
+        kind(Solutions.of(*pieces), file or TESTS / lab.parts[0].file, test, seed, lines.append).run()
     return lines
 
 
@@ -101,6 +101,12 @@ def test_plain_piece_works_with_the_other_reference(package: str) -> None:
 @pytest.mark.parametrize("test", ["TestMinimalAgain", pytest.param("TestMissChange", marks=pytest.mark.release)])
 def test_isolated_servers_pass(test: str) -> None:
     assert run(test, kind=IsolatedTrial)[-1] == "  ... Passed"
+
+
+@pytest.mark.release
+def test_isolated_server_ignores_a_reply_that_arrives_after_kill() -> None:
+    """With this seed, such a reply reaches server 2 during clean-up."""
+    run("TestChallenge2Partial", kind=IsolatedTrial, seed=3)
 
 
 def test_skeleton_of_the_controller_fails_at_once() -> None:
