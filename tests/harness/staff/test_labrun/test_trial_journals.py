@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import json
 import os
+import re
 import weakref
 from collections.abc import Callable
 from pathlib import Path
@@ -368,7 +369,8 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
     result.stdout.no_fnmatch_line("*\033*")
     head, _, table = (lab.pytester.path / "out/logs/TestReElection2A-seed1.txt").read_text().partition("\n\n")
     (title, *_, repeat), lines = head.splitlines(), table.splitlines()
-    assert title.startswith("TestReElection2A, seed 1: expected no leader")
+    failure = "expected no leader" if how else "expected no leader|term \\d+ has"  # real threads may also split a vote
+    assert re.match(f"TestReElection2A, seed 1: ({failure})", title)
     assert repeat.startswith("repeat with: pytest -m 2A -k TestReElection2A")
     assert "server 0" in lines[0]
     assert any("PAPER: server" in line for line in lines)
