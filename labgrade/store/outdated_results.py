@@ -15,6 +15,7 @@ from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
+from labrpc.harness.source_files import parse
 from labrpc.harness.wording import listed
 
 CHANGED = "its files have changed"
@@ -49,7 +50,7 @@ def describe_own_tests(grading: Grading) -> tuple[str, ...]:
         if file.suffix != ".py" or name == skeleton:
             continue
         with contextlib.suppress(OSError, SyntaxError):
-            code = ast.unparse(ast.parse(file.read_bytes()))
+            code = ast.unparse(parse(file.read_bytes()))
             found.append(f"{name} {hashlib.sha256(code.encode()).hexdigest()}")
     return tuple(found)
 

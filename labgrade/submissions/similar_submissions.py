@@ -15,6 +15,7 @@ from pathlib import Path
 from labgrade.base.course_solutions import files_of
 from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
+from labrpc.harness.source_files import parse
 from labrun.solution.locate import Solution
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388
@@ -53,7 +54,7 @@ def _outlines_of(files: Iterable[Path]) -> Iterator[str]:
     """The outlines of the lab's files, without those that are missing or cannot be parsed."""
     for file in files:
         with contextlib.suppress(OSError, SyntaxError):
-            yield outline(ast.parse(file.read_bytes()))
+            yield outline(parse(file.read_bytes()))
 
 
 def outlines_of_solution(solution: Solution) -> list[str]:

@@ -16,11 +16,12 @@ that has computed for long.
 from __future__ import annotations
 
 import contextlib
-import gc
 import sys
 from collections.abc import Iterable, Iterator
 from types import FrameType, TracebackType
 from typing import Any, cast
+
+from labrpc.harness.garbage_collector import paused_garbage_collector
 
 # The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
 _copying = sys.modules["_thread"].RLock()
@@ -50,7 +51,7 @@ def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> di
     wanted = set(idents)
     if not wanted:
         return {}
-    with _copying, _no_garbage_collection(), _other_threads_paused():
+    with _copying, paused_garbage_collector(), _other_threads_paused():
         frames = sys._current_frames()
         stacks = {ident: _stack_from(frame) for ident, frame in frames.items() if ident in wanted}
         frames.clear()  # it contains this frame, and would keep all others alive in a cycle
@@ -63,7 +64,7 @@ def traceback_of(ident: int) -> TracebackType | None:
     A traceback cannot contain copies. So read its variables only after the thread has ended, or while it is stuck.
     """
     tb = None
-    with _copying, _no_garbage_collection(), _other_threads_paused():
+    with _copying, paused_garbage_collector(), _other_threads_paused():
         for frame in _stack_from(sys._current_frames().get(ident)):
             tb = TracebackType(tb, frame, frame.f_lasti, frame.f_lineno or 0)
     return tb
@@ -84,17 +85,6 @@ def _copy_stack(stack: list[FrameType], with_locals: bool) -> FrameType:
     for frame in reversed(stack):
         copy = _Copy(frame, copy, with_locals)
     return cast(FrameType, copy)
-
-
-@contextlib.contextmanager
-def _no_garbage_collection() -> Iterator[None]:
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 @contextlib.contextmanager

@@ -22,6 +22,7 @@ from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
 from labrpc.harness.frames import copy_frames
+from labrpc.harness.source_files import parse
 from labrpc.harness.threads import Place, Stacks, is_of_program
 
 __tracebackhide__ = True
@@ -290,7 +291,7 @@ def _swallowing_blocks(source: str) -> list[_Block]:
             yield from blocks_in(node, is_in_while=isinstance(node, ast.While) if is_loop_or_function else is_in_while)
 
     try:
-        return list(blocks_in(ast.parse(source), is_in_while=False))
+        return list(blocks_in(parse(source), is_in_while=False))
     except (SyntaxError, ValueError):  # the file has changed since it was loaded
         return []
 

@@ -6,10 +6,34 @@ The harness reads locks from it (labrpc.harness.locks_in_source), and labwatch.s
 from __future__ import annotations
 
 import ast
+import contextlib
 import functools
 import os
+import sys
+import warnings
 from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePath
+
+from labrpc.harness.garbage_collector import paused_garbage_collector
+
+_parsing = sys.modules["_thread"].RLock()  # the process's own lock: a simulated one would change the schedule
+
+
+def parse(code: str | bytes, path: str = "<unknown>") -> ast.Module:
+    """Do the same as `ast.parse`, in any thread.
+
+    In Python 3.11, `ast.parse` can raise SystemError if a garbage collection lets another thread parse meanwhile
+    (CPython issue 106905).
+    """
+    with _parsing, paused_garbage_collector():
+        return ast.parse(code, path)  # noqa: TID251
+
+
+@contextlib.contextmanager
+def no_syntax_warnings() -> Iterator[None]:
+    """Ignore warnings about code that is only read, such as of a backslash that escapes nothing."""
+    with _parsing, warnings.catch_warnings(action="ignore"):  # two threads would restore each other's filters
+        yield
 
 
 class SourceFile:
@@ -52,15 +76,15 @@ class SourceFile:
 def read_source(path: str) -> SourceFile:
     """Return the syntax of a file. A file that cannot be read or parsed has no nodes."""
     try:
-        return _parse(path, Path(path).read_bytes())
-    except (OSError, SystemError):  # Python 3.11 may raise SystemError while two threads parse
-        return _parse("", b"")
+        return _source_file(path, Path(path).read_bytes())
+    except OSError:
+        return _source_file("", b"")
 
 
 @functools.lru_cache(maxsize=256)
-def _parse(path: str, text: bytes) -> SourceFile:
+def _source_file(path: str, text: bytes) -> SourceFile:
     try:
-        return SourceFile(ast.parse(text, path))
+        return SourceFile(parse(text, path))
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return SourceFile(ast.Module([], []))
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from types import CodeType
@@ -13,6 +12,8 @@ from _pytest.assertion.rewrite import rewrite_asserts
 from _pytest.compat import getfuncargnames
 from _pytest.mark import expression
 from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
+
+from labrpc.harness.source_files import parse
 
 # --- options -------------------------------------------------------------------------------------------------------
 
@@ -124,7 +125,7 @@ def rewritten_files(config: pytest.Config) -> frozenset[str]:
 
 def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:
     """Compile a module, so that a failed assert shows its values."""
-    tree = ast.parse(source, path)
+    tree = parse(source, path)
     rewrite_asserts(tree, source, path)
     return compile(tree, path, "exec", dont_inherit=True)
 

@@ -16,13 +16,13 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
 
+from labrpc.harness.garbage_collector import paused_garbage_collector
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.rounds import Rounds, Tries
 from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import Scenario
-from labrun.trials.virtual_time import paused_garbage_collector
 
 MOST_RUNS = 200  # for shrinking
 MAX_SHRINK_TIME = 30.0  # s

@@ -21,6 +21,7 @@ from typing import Any
 
 import pytest
 
+from labrpc.harness.garbage_collector import paused_garbage_collector
 from labrpc.harness.wording import cut, shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
@@ -41,7 +42,7 @@ from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import explain, has_facts
 from labrun.trials.real_time import RealTrial
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
+from labrun.trials.virtual_time import VirtualTrial, Window
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_trial import no_output
 from labrun.watchers.polling import Polling, find_polling
@@ -227,6 +228,7 @@ class LabTestRunner(ItemRunner):
         """
         option = _option_that_started(self.item.config)
         no_debugger = debugger_refused(lambda: self.execution.trial, option) if option else nullcontext()
+        # A simulated world consists of reference cycles. Collecting during its trial would traverse them and free none.
         pause = paused_garbage_collector() if self.settings.sim else nullcontext()
         with exit_refused(lambda: self.execution.trial), no_debugger, pause:
             yield

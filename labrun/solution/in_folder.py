@@ -24,12 +24,12 @@ import posixpath
 import symtable
 import sys
 import tomllib
-import warnings
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from labrpc.harness.source_files import no_syntax_warnings, parse
 from labrpc.harness.wording import shown
 from labrun.lab_files import HOME, MANIFEST, PACKAGES, STUDENT_PACKAGES
 from labrun.labs import DEFAULT_LAB, LABS
@@ -66,8 +66,8 @@ class Source:
         if problem := encoding_problem(code):
             return cls(problem=problem)
         try:
-            with warnings.catch_warnings(action="ignore"):  # of a backslash that escapes nothing
-                tree = ast.parse(code)
+            with no_syntax_warnings():
+                tree = parse(code)
                 symbols = symtable.symtable(cast(Any, code), "solution.py", "exec").get_symbols()  # it takes bytes, too
         except SyntaxError as e:
             line = f", line {e.lineno}" if e.lineno else ""
@@ -133,7 +133,7 @@ def _shape(tree: ast.AST) -> tuple[object, ...]:
 def _shipped_shapes(piece: Piece) -> set[tuple[object, ...]]:
     main = piece.files[0]
     files = [HOME / main.reference, HOME / main.skeleton] if piece.package else []  # only the project's labs ship any
-    return {_shape(ast.parse(file.read_bytes())) for file in files if file.is_file()}
+    return {_shape(parse(file.read_bytes())) for file in files if file.is_file()}
 
 
 class Candidates(NamedTuple):

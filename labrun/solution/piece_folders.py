@@ -13,10 +13,10 @@ from __future__ import annotations
 import ast
 import contextlib
 import posixpath
-import warnings
 from pathlib import Path
 from typing import NamedTuple
 
+from labrpc.harness.source_files import no_syntax_warnings, parse
 from labrun.labs import PIECES
 from labrun.labs.record import EntryPoint, Piece
 from labrun.solution.in_folder import MEGABYTE, Folder, TooMuchSource
@@ -39,8 +39,8 @@ def pieces_in(file: Path) -> list[Piece]:
 
 def _functions_in(code: bytes) -> list[ast.FunctionDef]:
     try:
-        with warnings.catch_warnings(action="ignore"):  # of a backslash that escapes nothing
-            return [node for node in ast.parse(code).body if isinstance(node, ast.FunctionDef)]
+        with no_syntax_warnings():
+            return [node for node in parse(code).body if isinstance(node, ast.FunctionDef)]
     except (SyntaxError, ValueError, RecursionError, MemoryError):  # loading the file reports it
         return []
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import ast
 import functools
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
 
+from labrpc.harness.source_files import parse
 from labrun.labs.record import EntryPoint
 from labrun.watchers.wait_recorder import WaitRecorder
 from labsim import World
@@ -57,7 +57,7 @@ class TrialRecorder(Recorder):
 @functools.lru_cache(maxsize=64)  # a mistake usually fails many tests
 def _with_hooks(path: str, text: bytes, watched: bool) -> CodeType:
     """Compile a file for a recording. The race detector's hooks are added first, so that it sees no new accesses."""
-    tree = ast.parse(text, path)
+    tree = parse(text, path)
     if watched:
         from labsim.race.instrument import instrument_tree
 

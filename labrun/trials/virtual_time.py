@@ -7,7 +7,6 @@ virtual time.
 from __future__ import annotations
 
 import functools
-import gc
 import json
 import os
 import pickle
@@ -266,21 +265,6 @@ def _warn_of_crash(kind: type[BaseException], error: BaseException, tb: Tracebac
     """Warn of an exception in a thread that `_thread` has started, as pytest does on real threads."""
     text = "".join(traceback.format_exception(kind, error, tb))
     warnings.warn(f"Exception ignored in a thread that _thread has started:\n{text}", RuntimeWarning, stacklevel=1)
-
-
-@contextmanager
-def paused_garbage_collector() -> Iterator[None]:
-    """Postpone garbage collection until a trial has released its simulated world.
-
-    The world consists of many objects in reference cycles. An earlier collection would traverse them and free none.
-    """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 def main(trial: str) -> None:

@@ -17,6 +17,8 @@ from operator import attrgetter
 from pathlib import Path
 from types import ModuleType
 
+from labrpc.harness.source_files import parse
+
 
 def find_class(
     import_module: Callable[[str], ModuleType], module: str, qualname: str, ignore: Container[type] = ()
@@ -56,7 +58,7 @@ def create_local_class(module: ModuleType, qualname: str) -> type | None:
     file = str(module.__file__)
     *path, name = qualname.replace(".<locals>", "").split(".")
     try:
-        nodes: list[ast.AST] = [ast.parse(importlib.util.decode_source(Path(file).read_bytes()))]
+        nodes: list[ast.AST] = [parse(importlib.util.decode_source(Path(file).read_bytes()))]
     except (OSError, SyntaxError, ValueError):
         return None
     for part in path:  # several functions may have the same name

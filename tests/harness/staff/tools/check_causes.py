@@ -30,6 +30,7 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
+from labrpc.harness.garbage_collector import paused_garbage_collector  # noqa: E402
 from labrun.labs import LABS  # noqa: E402
 from labrun.labs.record import Lab  # noqa: E402
 from labrun.record import COSTLY, cause_of, message_of  # noqa: E402
@@ -37,7 +38,7 @@ from labrun.solution import locate  # noqa: E402
 from labrun.solution.solutions import Solutions  # noqa: E402
 from labrun.trials.evidence import explain  # noqa: E402
 from labrun.trials.trial_run import LabTest  # noqa: E402
-from labrun.trials.virtual_time import VirtualTrial, paused_garbage_collector  # noqa: E402
+from labrun.trials.virtual_time import VirtualTrial  # noqa: E402
 
 FOLDERS = ("broken", "broken_services", "broken_shards", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")

@@ -21,6 +21,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
+from labrpc.harness.garbage_collector import paused_garbage_collector
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome
@@ -28,7 +29,7 @@ from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
 from labrun.trials import evidence
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial, Window, paused_garbage_collector
+from labrun.trials.virtual_time import VirtualTrial, Window
 from labrun.trials.world_trial import no_output
 
 from .changes import add_probes
