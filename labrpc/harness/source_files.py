@@ -76,15 +76,15 @@ class SourceFile:
 def read_source(path: str) -> SourceFile:
     """Return the syntax of a file. A file that cannot be read or parsed has no nodes."""
     try:
-        return _source_file(path, Path(path).read_bytes())
+        return _source_file(Path(path).name, Path(path).read_bytes())  # in a sandbox, each server has its own copy
     except OSError:
         return _source_file("", b"")
 
 
 @functools.lru_cache(maxsize=256)
-def _source_file(path: str, text: bytes) -> SourceFile:
+def _source_file(name: str, text: bytes) -> SourceFile:
     try:
-        return SourceFile(parse(text, path))
+        return SourceFile(parse(text, name))
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return SourceFile(ast.Module([], []))
 

@@ -27,6 +27,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
+from labrpc.harness.source_files import read_source
 from labrpc.harness.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun import LAB
@@ -37,7 +38,7 @@ from labrun.isolated.protocol.turns import MAX_AHEAD, NEVER, Begin, Go, Idle
 from labrun.isolated.server import fork_server
 from labrun.isolated.server.solution_server import SolutionServer, maker_class
 from labrun.solution.load import importable
-from labrun.solution.locate import SolutionError
+from labrun.solution.locate import Solution, SolutionError
 from labrun.trials.simulated_world import (
     MOVED,
     SWITCH,
@@ -232,7 +233,6 @@ class _Worlds:
         self._context.close()
         if begin.evidence:
             importlib.import_module("labrun.watchers.locked_calls")  # so that not each server process imports it
-        solution = begin.load.solutions()[0]
         self._world = World(
             begin.load.seed,
             keep=(*MODULES, *maker_class(begin.load).modules),
@@ -246,15 +246,22 @@ class _Worlds:
         )
         self._context.enter_context(self._world)
         end = process_time() + MAX_COMPILING
+        for solution in begin.load.solutions():
+            self._compile(solution, end, with_syntax=begin.evidence)
+        for turn in (Begin, Go):
+            wire.decoder(turn)  # is cached, and the server processes inherit it
+        gc.collect()
+
+    def _compile(self, solution: Solution, end: float, *, with_syntax: bool) -> None:
+        """Compile a solution's files until a processor time. The search for locked calls also needs their syntax."""
         with warnings.catch_warnings(), importable(solution):
             warnings.simplefilter("error")  # a file with warnings is compiled by the server process, which reports them
             for file in filter(solution.contains, solution.likely_files()):  # a sandbox may hide the reference
                 with contextlib.suppress(Exception):  # the server process reports it
                     if file.stat().st_size < MAX_FILE and process_time() < end:
                         self._world.compile(file)
-        for turn in (Begin, Go):
-            wire.decoder(turn)  # is cached, and the server processes inherit it
-        gc.collect()
+                        if with_syntax:
+                            read_source(str(file))
 
     def become_server(self, connection: socket.socket) -> NoReturn:
         """Run one server in this forked process, and exit."""

@@ -17,12 +17,14 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_fork, needs_whole_lab
+from labrun import HOME
 from labrun.isolated.judge import quota, shared_clock
 from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
 from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import virtual_server
+from labrun.labs import lab_of_part
 from labrun.solution import load, locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
@@ -391,6 +393,20 @@ def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
         virtual_server._Worlds().prepare(Begin(b"", load, 0, "random", None, b"", False))
         assert compiled == names
         compiled.clear()
+
+
+def test_all_pieces_are_compiled_and_parsed_before_the_servers_start(monkeypatch: pytest.MonkeyPatch) -> None:
+    compiled: list[Path] = []
+    parsed: list[str] = []
+    world: Any = nullcontext()
+    world.compile = compiled.append
+    monkeypatch.setattr(virtual_server, "World", lambda *_, **__: world)
+    monkeypatch.setattr(virtual_server, "read_source", parsed.append)
+    pieces = lab_of_part("3A").pieces
+    found = [locate.find(piece.files[0].reference, HOME, piece) for piece in pieces]
+    virtual_server._Worlds().prepare(Begin(b"", Judge.load(Solutions.of(*found)), 0, "random", None, b"", True))
+    assert {HOME / "raft/raft.py", HOME / "kvraft/server.py", HOME / "kvraft/client.py"} <= set(compiled)
+    assert parsed == list(map(str, compiled))
 
 
 def test_lab_finds_its_own_module_beside_one_of_the_solution(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

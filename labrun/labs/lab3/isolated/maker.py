@@ -54,7 +54,7 @@ ServiceEvent = Took | Applied | MadeSnapshot
 class ServiceMaker(Maker):
     """Gives a server the solution's Raft."""
 
-    modules = ("raft.api", "raft.persister")
+    modules = ("raft.api", "raft.persister", "kvraft.api", "kvraft._harness.observed_raft")
 
     def __init__(self, import_module: Callable[[str], Any], channel: LabChannel) -> None:
         super().__init__(import_module, channel)

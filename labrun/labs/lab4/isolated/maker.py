@@ -15,6 +15,8 @@ __tracebackhide__ = True
 class ShardMaker(ServiceMaker):
     """Gives the sharded service its `make_end`, and the clerk of the solution's controller."""
 
+    modules = (*ServiceMaker.modules, "shardkv.api", "shardkv._harness.ends")
+
     def __init__(self, import_module: Callable[[str], Any], channel: LabChannel) -> None:
         super().__init__(import_module, channel)
         self._api = import_module("shardkv.api")
