@@ -19,7 +19,7 @@ class Check:
     name: str
     options: tuple[str, ...]  # of pytest
     weight: int = 0  # its share of the time
-    slowdown: float = 1.0  # a guess at the cost of a trial, in trials of TESTS
+    slowdown: float = 1.0  # a first guess at the cost of a trial, in trials of TESTS
     waits_for_tests: bool = False  # whether a test's first trial follows the one in TESTS, which shows its cost
     is_graded: bool = False  # for real threads: whether the policy's grader runs its trials there
 

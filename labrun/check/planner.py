@@ -24,6 +24,7 @@ JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a
 FIRST_HUNTS = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
 MIN_HUNT = 0.5  # s
 REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
+MIN_TELLING = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
 MARGIN = 1.5  # by this factor, trials may take longer than their estimates
 
 Trial = tuple[Part, Check, str]
@@ -288,7 +289,17 @@ class Planner:
             return self.results.effort(TESTS, test).duration or REAL_SECONDS
         known = [other for other in part.tests if self.results.trials(TESTS, other)]
         plain = [self._cost(part, TESTS, other) for other in ([test] if test in known else known)]
-        return check.slowdown * statistics.mean(plain) if plain else MIN_JOB
+        return self._slowdown(check) * statistics.mean(plain) if plain else MIN_JOB
+
+    def _slowdown(self, check: Check) -> float:
+        """Return the cost of a trial in plain trials: as measured on the longest test so far, or else the guess.
+
+        Short tests mostly show the cost of starting, and the estimate matters only for long ones.
+        """
+        tried = [(part, test) for part in self.parts for test in part.tests if self.results.trials(check, test)]
+        pairs = [(self._cost(p, TESTS, t), self._cost(p, check, t)) for p, t in tried if self.results.trials(TESTS, t)]
+        plain, slowed = max(pairs, default=(0.0, 0.0))
+        return slowed / plain if plain >= MIN_TELLING else check.slowdown
 
     def _running(self) -> Counter[tuple[Check, str]]:
         return Counter((job.check, test) for job, trials in self.busy.items() for test, _ in trials)

@@ -188,6 +188,15 @@ def test_long_trials_begin_early_if_they_would_not_fit_as_the_last_ones() -> Non
     assert "Done" in text_of(machine.check())
 
 
+def test_long_trial_runs_if_shorter_ones_show_that_it_is_cheaper_than_guessed() -> None:
+    def little_slower(check: str, test: str, seed: int) -> dict[str, Any]:
+        plain = 25 if test == "TestZ2C" else 1
+        return {} if check == "hunt" else {"elapsed": plain if check == "tests" else 1.5 * plain}
+
+    assert 25 * ISOLATED.slowdown > 120
+    assert "Done" in text_of(Machine(little_slower).check())
+
+
 def test_short_trials_come_first_if_not_all_can_fit() -> None:
     machine = Machine(costs_of({f"TestZ{part.name}": 18 for part in PARTS}))
     assert "did not fit" in text_of(machine.check())
