@@ -273,7 +273,7 @@ def _gallery(options: argparse.Namespace) -> int:
     syllabus = grading.syllabus
     if options.hunt and not syllabus.first.hunts:
         raise GradingError(f"{syllabus.first.name} has no hunts: remove --hunt")
-    known = [part.name for part in syllabus.first.parts] if options.hunt else list(syllabus.parts)
+    known = list(syllabus.parts)
     try:
         parts = selected_markers(options.parts or (" or ".join(known) if options.only else grading.parts), known)
     except SyntaxError as e:

@@ -52,7 +52,7 @@ from labrpc.harness.source_files import parse
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
-from labrun.labs import DEFAULT_LAB, PARTS
+from labrun.labs import PARTS, lab_of_part
 from labrun.labs.record import Piece
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
@@ -279,8 +279,8 @@ def _broken_rules(records: Sequence[Record]) -> tuple[float, str]:
 def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> None:
     """Hunt each bug with several seeds, and print how soon it is found: the medians of the hunts that find it.
 
-    A hunt finds mistakes that break a safety property. It does not find those that only cost time or messages, because
-    it heals the network and waits before it checks the result.
+    A hunt does not find mistakes that only cost time or messages, because it heals the network and waits before it
+    checks the result. The other pieces of a bug's lab are the reference solutions.
     """
     rows = [("bug", "part", "found", "scenarios", "CPU s", "steps")]
     context = multiprocessing.get_context("spawn")
@@ -300,7 +300,9 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
 
 
 def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
-    target = Target(Solutions.of(_locate(bug, DEFAULT_LAB.subject)), bug.part)
+    lab = lab_of_part(bug.part)
+    references = [locate.find(piece.default, lab.home, piece) for piece in lab.pieces[:-1]]
+    target = Target(Solutions.of(*references, _locate(bug, lab.subject)), bug.part)
     hunts: list[Found | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):
