@@ -29,6 +29,7 @@ from kvraft._harness.client import ClerkEnd, Client
 from kvraft._harness.history import describe
 from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
+from labrpc.harness.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
 from raft._harness.delays import Delays
 from shardctrler.config import ControllerClient
@@ -67,8 +68,8 @@ class Trial(shardctrler.config.Trial):
             return {"history": describe([operation for operation in self.history if operation.key == key])}
         return {"history": describe(self.history, self.judgement)}
 
-    def describe_threads(self) -> list[str]:
-        return describe_threads(self.threads, self.servers_of_groups, self.hang)
+    def describe_threads(self, threads: Sequence[ThreadSummary]) -> list[str]:
+        return describe_threads(threads, self.servers_of_groups, self.hang)
 
 
 class Config(ClerkConfig):

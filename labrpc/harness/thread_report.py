@@ -4,15 +4,32 @@ from __future__ import annotations
 
 import collections
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from labrpc.harness.threads import AwaitedLock, ThreadFacts
 
 MAX_LINES = 50  # in a list of threads
 
 
+class ThreadSummary(NamedTuple):
+    """A thread in a list of threads. Unlike its facts, it can also come from the process of an isolated server."""
+
+    name: str
+    server: int | None
+    place: str  # see describe_place
+    uses_lock: bool  # whether it holds a lock or waits for one
+
+    @classmethod
+    def of(cls, thread: ThreadFacts) -> ThreadSummary:
+        return cls(thread.name, thread.server, describe_place(thread), bool(thread.holds or thread.awaits))
+
+    def __str__(self) -> str:
+        return f"{self.name}: {self.place}"
+
+
 def describe_thread(thread: ThreadFacts) -> str:
     """Return one line, such as "server 2 ticker: in Raft.ticker, raft.py:90, waiting for mu of server 2, held by"..."""
-    return f"{thread.name}: {describe_place(thread)}"
+    return str(ThreadSummary.of(thread))
 
 
 def describe_place(thread: ThreadFacts) -> str:

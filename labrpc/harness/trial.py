@@ -13,7 +13,7 @@ import labrpc
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls
 from labrpc.harness.observer import Observer, complete
-from labrpc.harness.thread_report import describe_thread, list_threads
+from labrpc.harness.thread_report import ThreadSummary, list_threads
 from labrpc.harness.threads import SelfDeadlock, Stacks, ThreadFacts
 from labrpc.harness.wording import MAX_TEXT
 
@@ -159,13 +159,16 @@ class BaseTrial:
         return False
 
     def places(self, threads: Collection[threading.Thread]) -> list[str]:
-        stacks = Stacks(threads)
-        self.threads, self.self_deadlocks = stacks.busy(), list(stacks.self_deadlocks())
-        return self.describe_threads()
+        return self.examine_threads(Stacks(threads))
 
-    def describe_threads(self) -> list[str]:
+    def examine_threads(self, stacks: Stacks) -> list[str]:
+        """Keep the facts about the threads of a test that fails, and describe them."""
+        self.threads, self.self_deadlocks = stacks.busy(), list(stacks.self_deadlocks())
+        return self.describe_threads([ThreadSummary.of(thread) for thread in self.threads])
+
+    def describe_threads(self, threads: Sequence[ThreadSummary]) -> list[str]:
         """Describe those of `threads` that the report of a failure lists."""
-        return [describe_thread(thread) for thread in self.threads]
+        return [str(thread) for thread in threads]
 
     def close(self) -> None:
         pass

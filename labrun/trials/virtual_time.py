@@ -232,8 +232,7 @@ class VirtualTrial(WorldTrial):
         self._threads = stacks.busy()
         places = [describe_thread(thread) for thread in self._threads]
         if self.trial is not None:
-            self.trial.threads, self.trial.self_deadlocks = self._threads, list(stacks.self_deadlocks())
-            places = self.trial.describe_threads()
+            places = self.trial.examine_threads(stacks)
             self.trial.log_end(now, "LabFailure", places)
         return "\n".join(list_threads(places))
 

@@ -10,8 +10,7 @@ from typing import NamedTuple
 import labgob
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labrpc.harness.thread_report import describe_place
-from labrpc.harness.threads import ThreadFacts
+from labrpc.harness.thread_report import ThreadSummary
 from labrpc.harness.wording import counted, describe_fields, named_servers, short_text
 from shardkv._harness.groups import ShardGroup
 from shardkv.api import Config, key2shard
@@ -78,27 +77,27 @@ def _describe_answer(call: ClerkCall) -> str:
     return "sent an empty reply"
 
 
-def describe_threads(threads: Sequence[ThreadFacts], groups: Sequence[range], hang: Hang | None) -> list[str]:
+def describe_threads(threads: Sequence[ThreadSummary], groups: Sequence[range], hang: Hang | None) -> list[str]:
     """Describe the threads that may matter for a failure, with one line for each place in each group.
 
     The threads of the servers that have to answer matter, and so do all that hold or need a lock. Other threads are
     left out if each running server of their group has one at the same place, as at the wait of a ticker.
     """
-    by_place: dict[tuple[range, str], list[ThreadFacts]] = defaultdict(list)
+    by_place: dict[tuple[range, str], list[ThreadSummary]] = defaultdict(list)
     lines = []
     for thread in threads:
         if group := next((group for group in groups if thread.server in group), None):
-            by_place[group, describe_place(thread)].append(thread)
+            by_place[group, thread.place].append(thread)
         else:
-            lines.append(f"{thread.name}: {describe_place(thread)}")
+            lines.append(str(thread))
     awaited, left_out = hang.awaited if hang else None, 0
     for (group, place), there in sorted(by_place.items(), key=lambda pair: (pair[0][0] != awaited, pair[0][0].start)):
         servers = {thread.server for thread in there if thread.server is not None}
         running = {thread.server for thread in threads if thread.server in group}
-        if group != awaited and servers == running and not (there[0].holds or there[0].awaits):
+        if group != awaited and servers == running and not there[0].uses_lock:
             left_out += len(there)
         elif len(there) == 1:
-            lines.append(f"{there[0].name}: {place}")
+            lines.append(str(there[0]))
         else:
             lines.append(f"{len(there)} threads of {named_servers(servers)}: {place}")
     if left_out:

@@ -130,11 +130,8 @@ class Judge:
 
     def places(self, threads: Collection[object]) -> list[str]:
         """Where the threads of the servers are. `threads`, which are the harness's own, are left out."""
-        lines = []
-        for server in [connection.server for connection in self.clock.connections]:
-            if server.made and (found := server.describe_threads()) is not None:
-                name = server.name
-                lines += [place if place.startswith(name) else f"{name}: {place}" for place in found.places]
+        servers = [connection.server for connection in self.clock.connections]
+        lines: list[str] = self.trial.describe_threads([thread for s in servers if s.made for thread in s.threads()])
         return lines
 
     def close(self) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 import labgob
 import labrun.isolated.protocol.attributes  # noqa: F401 - registers the class of copies with labgob
 from labrpc.harness.failures import LabFailure
+from labrpc.harness.thread_report import ThreadSummary
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.quota import Quota
@@ -210,6 +211,20 @@ class Server:
         if threads is not None:
             self._shared.reports.self_deadlocks += threads.own_locks
         return threads
+
+    def threads(self) -> list[ThreadSummary]:
+        """Ask for the threads of the process. Each one's name begins with that of the process."""
+        found = self.describe_threads()
+        number = self.me if self.me >= 0 else None
+        places = found.places if found else []
+        return [
+            ThreadSummary(self._name_of_thread(name), number, place, uses_lock) for name, place, uses_lock in places
+        ]
+
+    def _name_of_thread(self, name: str) -> str:
+        if name == self._shared.labrpc.IDLE_NAME:  # the test has called the solution in it
+            return self.name
+        return name if name.startswith(f"{self.name} ") else f"{self.name}: {name}"
 
     def _ask(self, question: wire.Create | wire.Ask | wire.Read | wire.Handle | wire.Where, *expected: type) -> _Answer:
         answer = _Answer(question.id, *expected)

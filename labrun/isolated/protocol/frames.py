@@ -300,7 +300,7 @@ class Threads(Report, frozen=True):
 
     id: Id
     text: Description
-    places: Annotated[list[Text], msgspec.Meta(max_length=MAX_THREADS)]
+    places: Annotated[list[tuple[Text, Text, bool]], msgspec.Meta(max_length=MAX_THREADS)]  # name, place, uses a lock
     own_locks: Annotated[list[OwnLock], msgspec.Meta(max_length=20)]
 
 

@@ -14,6 +14,8 @@ __tracebackhide__ = True
 class LabChannel(Protocol):
     """Carries a lab's own messages to its subclass of the judge's `Server`."""
 
+    number: int  # of the server in the trial; negative for a client
+
     def tell(self, message: wire.LabMessage) -> None:
         """Send a message that gets no answer."""
 

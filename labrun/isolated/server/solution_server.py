@@ -22,7 +22,7 @@ from typing import Any, NoReturn
 import msgspec
 
 import labrpc
-from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
+from labrpc.harness.thread_report import ThreadSummary, describe_hang, list_threads
 from labrpc.harness.threads import Stacks, describe_exception, innermost_line
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.code_origin import is_users
@@ -88,7 +88,7 @@ class SolutionServer:
         self._judge = judge
         self._me = me
         self._verdicts = verdicts
-        self._stubs = Stubs(import_module, judge, see_call)
+        self._stubs = Stubs(import_module, judge, me, see_call)
         self._lines: Any = _Lines(judge.send)
         self._maker: Maker
         self._functions: dict[str, Callable[..., Any]] = {}  # of the solution, by role
@@ -100,6 +100,7 @@ class SolutionServer:
         self._until_exit = contextlib.ExitStack()
         self._reported: BaseException | None = None
         self._others: list[threading.Thread] = []  # do not run the solution, or were started by its import
+        self._idle_main: int | None = None  # the ident of the main thread, when it has made the server
 
     def load(self, question: wire.Load, load: Callable[[Solution], types.ModuleType]) -> None:
         """Load the solution. From now on, the judge receives its output, its warnings and its exceptions.
@@ -131,6 +132,7 @@ class SolutionServer:
         question = self._judge.next_question()
         answer = self._answer(question)
         self._others.append(main)
+        self._idle_main = main.ident
         self._judge.reply(question, answer)
         self._start_worker()
 
@@ -156,10 +158,11 @@ class SolutionServer:
 
     def describe_threads(self, question: wire.Where, stacks: Stacks) -> wire.Threads:
         """Answer where the threads are, given their stacks."""
-        busy = stacks.busy()
-        places = [shown(describe_thread(thread)) for thread in busy]
+        busy = [thread for thread in stacks.busy() if thread.ident != self._idle_main]
+        threads = [ThreadSummary.of(thread) for thread in busy]
+        places = [(shown(thread.name), shown(thread.place), thread.uses_lock) for thread in threads]
         hanging = self._answering.get(question.unanswered, 0)
-        text = describe_hang(hanging, busy) or "\n".join(list_threads(places))
+        text = describe_hang(hanging, busy) or "\n".join(list_threads([shown(str(t)) for t in threads]))
         own_locks: list[Any] = [
             (shown(thread), shown(lock), *((shown(at.file), at.line, shown(at.function)) for at in waits_and_holds))
             for thread, lock, *waits_and_holds in stacks.self_deadlocks()

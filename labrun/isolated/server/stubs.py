@@ -43,11 +43,16 @@ class Judge(Protocol):
 
 
 class Stubs:
-    """The objects through which the solution and its Maker talk to the judge."""
+    """The objects through which the solution and its Maker talk to the judge. `number` is that of the process."""
 
     def __init__(
-        self, import_module: Callable[[str], Any], judge: Judge, see_call: Callable[[labrpc.Request], None] | None
+        self,
+        import_module: Callable[[str], Any],
+        judge: Judge,
+        number: int,
+        see_call: Callable[[labrpc.Request], None] | None,
     ) -> None:
+        self.number = number
         self._labrpc = import_module("labrpc")
         self._judge = judge
         self._see_call = see_call
@@ -55,6 +60,9 @@ class Stubs:
         self._declared: set[type] = set()
         self.end = _end_class(self._labrpc.ClientEnd, self._carry)
         self.persister = _persister_class(import_module("labrpc.harness.persister").Persister, judge.send)
+        if number >= 0:  # see labrpc.harness.threads.number_of
+            for given in (self.end, self.persister):
+                given._server_number = number  # type: ignore[attr-defined]
 
     def unbox(self, arguments: bytes) -> Any:
         """Return the arguments in a box, with working ends. Raises FrameError."""

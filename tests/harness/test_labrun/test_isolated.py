@@ -954,8 +954,8 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
 
 
 def test_texts_of_a_message_are_made_printable() -> None:
-    message = wire.Threads(0, "a\x1b[2J", ["b\x07"], [])
-    assert wire.sanitized(message) == wire.Threads(0, "a\\x1b[2J", ["b\\x07"], [])
+    message = wire.Threads(0, "a\x1b[2J", [("b\x07", "c", True)], [])
+    assert wire.sanitized(message) == wire.Threads(0, "a\\x1b[2J", [("b\\x07", "c", True)], [])
 
 
 def test_connection_reassembles_frames_from_any_chunks() -> None:

@@ -65,7 +65,7 @@ class ServiceMaker(Maker):
         """Return a server and its Raft, or a clerk."""
         if role.endswith("clerk"):
             return super().make(functions, role, *args)
-        self._raft_maker = self._observed_raft.RaftMaker(functions["raft"], (0, 0), self._observer)
+        self._raft_maker = self._observed_raft.RaftMaker(functions["raft"], (self._channel.number, 0), self._observer)
         self._import("kvraft.api").use_raft(self._raft_maker)
         server = functions[role](*args)
         return [server, self._raft_maker.unwrap(server.rf)] if hasattr(server, "rf") else [server]

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from conftest import REPOSITORY
+from labrpc.harness.thread_report import ThreadSummary
 from labrpc.harness.threads import AwaitedLock, Place, ThreadFacts, number_of
 from labrpc.harness.wording import servers_named_in
 from labrun.labs.lab4 import CONTROLLER_LAB, SHARDED_LAB
@@ -182,7 +183,7 @@ def test_report_lists_the_threads_of_the_owner_and_the_unusual_ones():
     threads = [thread(server, "ticker") for server in range(6)]
     threads += [thread(0, "Query"), thread(4, "apply", lock), thread(5, "apply", lock)]
     groups = [range(2), range(2, 4), range(4, 6)]
-    assert describe_threads(threads, groups, Hang(None, None, groups[1])) == [
+    assert describe_threads([*map(ThreadSummary.of, threads)], groups, Hang(None, None, groups[1])) == [
         "2 threads of servers 2 and 3: in ticker, a.py:1",
         "server 0 Query: in Query, a.py:1",
         "2 threads of servers 4 and 5: in apply, a.py:1, waiting for mu, held by an unknown thread",

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from conftest import needs_fork
 from labrun import HOME, TESTS
 from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.trial import IsolatedTrial
@@ -39,6 +40,15 @@ BANNERS = {
     "TestChallenge2Partial": "partial migration shard access (challenge 2) ...",
 }
 STEPS_OF_4A = {"TestBasic": 6, "TestMulti": 5, "TestMinimalAgain": 1}
+HANG = """
+def TestHang(make_config):
+    with make_config(3) as cfg:
+        ck = cfg.makeClient()
+        cfg.join(0)
+        cfg.ShutdownServer(0, 1)
+        cfg.ShutdownServer(0, 2)
+        ck.Put("a", "b")
+"""
 PLAIN = TESTS / "harness/staff/solutions/plain_shards"
 
 
@@ -107,6 +117,24 @@ def test_isolated_servers_pass(test: str) -> None:
 def test_isolated_server_ignores_a_reply_that_arrives_after_kill() -> None:
     """With this seed, such a reply reaches server 2 during clean-up."""
     run("TestChallenge2Partial", kind=IsolatedTrial, seed=3)
+
+
+@needs_fork
+def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> None:
+    file = tmp_path / "test_hang.py"
+    file.write_text(HANG)
+    lists = []
+    for kind in (VirtualTrial, IsolatedTrial):
+        pieces = [find(piece.default, HOME, piece) for piece in SHARDED_LAB.pieces]
+        trial = kind(Solutions.of(*pieces), file, "TestHang", 1, lambda line: None)
+        with pytest.raises(AssertionError, match="has not returned"):
+            trial.run()
+        threads = [step.split(None, 2)[2] for step in trial.trial.events if step.kind == "thread"]
+        lists.append([line for line in threads if "server 3" in line])
+        assert not any("MainThread" in line for line in threads)
+        assert threads[-1].endswith("threads at places where all servers of their group have one")
+    assert any(line.startswith("server 3 applier: in ShardKV.applier") for line in lists[1])
+    assert {line.partition(",")[0] for line in lists[0]} == {line.partition(",")[0] for line in lists[1]}
 
 
 def test_skeleton_of_the_controller_fails_at_once() -> None:
