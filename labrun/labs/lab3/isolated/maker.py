@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
-from typing import Annotated, Any
+from typing import Annotated, Any, ClassVar
 
 import msgspec
 
@@ -54,7 +54,7 @@ ServiceEvent = Took | Applied | MadeSnapshot
 class ServiceMaker(Maker):
     """Gives a server the solution's Raft."""
 
-    modules = ("raft.api", "raft.persister", "kvraft.api", "kvraft._harness.observed_raft")
+    modules: ClassVar[tuple[str, ...]] = ("raft.api", "raft.persister", "kvraft.api", "kvraft._harness.observed_raft")
 
     def __init__(self, import_module: Callable[[str], Any], channel: LabChannel) -> None:
         super().__init__(import_module, channel)
