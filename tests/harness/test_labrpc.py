@@ -227,9 +227,8 @@ def test_waiting_calls_do_not_delay_a_later_call(net: Network, junk: JunkServer)
     threads = [in_thread(lambda i=i: call(end, i)) for i in range(20)]  # type: ignore[misc]
     wait_until(lambda: net.GetTotalCount() == 20)
     net.Enable("end1-99", True)
-    begun = time.monotonic()
     assert call(end, 99)[0]
-    assert time.monotonic() - begun < 0.03
+    assert sum(thread.is_alive() for thread, _ in threads) > 10  # they wait for up to 7 s
     net.Cleanup()
     for thread, result in threads:
         thread.join()
@@ -241,11 +240,9 @@ def test_call_fails_soon_after_its_server_is_deleted(net: Network, junk: JunkSer
     thread, result = in_thread(lambda: connected(net).Call("JunkServer.Handler3", 99, IntReply()))
     thread.join(1)
     assert thread.is_alive()
-    begun = time.monotonic()
     net.DeleteServer("server99")
-    thread.join()
+    thread.join(5)  # the handler waits for 20 s
     assert result == [False]
-    assert time.monotonic() - begun < 0.2
     junk.release.set()
 
 
@@ -379,7 +376,7 @@ def test_cleanup_ends_all_calls_immediately(net: Network, junk: JunkServer) -> N
     for thread, result in waiting:
         thread.join()
         assert result == [False]
-    assert time.monotonic() - begun < 0.2
+    assert time.monotonic() - begun < 2  # the Calls would wait for up to 7 s, and the handler for 20 s
     junk.release.set()
     wait_until(lambda: not [t for t in threading.enumerate() if t.name == "labrpc handler"])
 

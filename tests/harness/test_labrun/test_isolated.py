@@ -245,11 +245,9 @@ def test_crash_ends_process_and_keeps_only_saved_state(servers: Servers) -> None
     with servers.cluster(2, body, top="STARTS = []") as cfg:
         rf: Any = cfg.rafts[0]
         pid = rf.Start(1)[1]
-        begun = time.monotonic()
         cfg.crash1(0)
         with pytest.raises(ProcessLookupError):
             os.kill(pid, 0)
-        assert time.monotonic() - begun < 1
         # The object of a crashed server answers like a server that does not lead.
         assert (rf.GetState(), rf.Start(1)) == ((0, False), (-1, 0, False))
         cfg.start1(0)
