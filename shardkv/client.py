@@ -30,9 +30,7 @@ class Clerk:
         self.config = Config()
         self.id = random.getrandbits(62)
         self.number = 0  # of the last write
-        self.leaders: dict[
-            int, int
-        ] = {}  # by gid: the index of the server that answered last, or of the next one to try
+        self.leaders: dict[int, int] = {}  # by gid: the index of the server to try first
 
     def Get(self, key: str) -> str:
         return self.call("ShardKV.Get", GetArgs(key), GetReply).Value
