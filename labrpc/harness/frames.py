@@ -21,10 +21,7 @@ from collections.abc import Iterable, Iterator
 from types import FrameType, TracebackType
 from typing import Any, cast
 
-from labrpc.harness.garbage_collector import paused_garbage_collector
-
-# The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
-_copying = sys.modules["_thread"].RLock()
+from labrpc.harness.garbage_collector import paused_garbage_collector, pausing
 
 
 class _Copy:
@@ -51,7 +48,7 @@ def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> di
     wanted = set(idents)
     if not wanted:
         return {}
-    with _copying, paused_garbage_collector(), _other_threads_paused():
+    with pausing, paused_garbage_collector(), _other_threads_paused():
         frames = sys._current_frames()
         stacks = {ident: _stack_from(frame) for ident, frame in frames.items() if ident in wanted}
         frames.clear()  # it contains this frame, and would keep all others alive in a cycle
@@ -64,7 +61,7 @@ def traceback_of(ident: int) -> TracebackType | None:
     A traceback cannot contain copies. So read its variables only after the thread has ended, or while it is stuck.
     """
     tb = None
-    with _copying, paused_garbage_collector(), _other_threads_paused():
+    with pausing, paused_garbage_collector(), _other_threads_paused():
         for frame in _stack_from(sys._current_frames().get(ident)):
             tb = TracebackType(tb, frame, frame.f_lasti, frame.f_lineno or 0)
     return tb
@@ -89,7 +86,7 @@ def _copy_stack(stack: list[FrameType], with_locals: bool) -> FrameType:
 
 @contextlib.contextmanager
 def _other_threads_paused() -> Iterator[None]:
-    """Without the GIL, let each other thread wait before its next instruction. The caller holds `_copying`."""
+    """Without the GIL, let each other thread wait before its next instruction. The caller holds `pausing`."""
     python: Any = sys  # these attributes are missing in Python 3.11
     if getattr(python, "_is_gil_enabled", lambda: True)():
         yield
@@ -109,5 +106,5 @@ def _other_threads_paused() -> Iterator[None]:
 
 
 def _wait_for_copy(*event: object) -> None:
-    with _copying:
+    with pausing:
         pass

@@ -9,14 +9,11 @@ import ast
 import contextlib
 import functools
 import os
-import sys
 import warnings
 from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePath
 
-from labrpc.harness.garbage_collector import paused_garbage_collector
-
-_parsing = sys.modules["_thread"].RLock()  # the process's own lock: a simulated one would change the schedule
+from labrpc.harness.garbage_collector import paused_garbage_collector, pausing
 
 
 def parse(code: str | bytes, path: str = "<unknown>") -> ast.Module:
@@ -25,14 +22,14 @@ def parse(code: str | bytes, path: str = "<unknown>") -> ast.Module:
     In Python 3.11, `ast.parse` can raise SystemError if a garbage collection lets another thread parse meanwhile
     (CPython issue 106905).
     """
-    with _parsing, paused_garbage_collector():
+    with pausing, paused_garbage_collector():
         return ast.parse(code, path)  # noqa: TID251
 
 
 @contextlib.contextmanager
 def no_syntax_warnings() -> Iterator[None]:
     """Ignore warnings about code that is only read, such as of a backslash that escapes nothing."""
-    with _parsing, warnings.catch_warnings(action="ignore"):  # two threads would restore each other's filters
+    with pausing, warnings.catch_warnings(action="ignore"):  # two threads would restore each other's filters
         yield
 
 
