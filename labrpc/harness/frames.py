@@ -16,12 +16,15 @@ that has computed for long.
 from __future__ import annotations
 
 import contextlib
+import gc
 import sys
 from collections.abc import Iterable, Iterator
 from types import FrameType, TracebackType
 from typing import Any, cast
 
-from labrpc.harness.garbage_collector import paused_garbage_collector, pausing
+# The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
+pausing = sys.modules["_thread"].RLock()
+"""Hold it around a short pause of the garbage collector, so that the end of another thread's pause does not end it."""
 
 
 class _Copy:
@@ -82,6 +85,18 @@ def _copy_stack(stack: list[FrameType], with_locals: bool) -> FrameType:
     for frame in reversed(stack):
         copy = _Copy(frame, copy, with_locals)
     return cast(FrameType, copy)
+
+
+@contextlib.contextmanager
+def paused_garbage_collector() -> Iterator[None]:
+    """Collect no garbage in a block. A collection takes time, and its finalizers can let other threads run."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePath
 
-from labrpc.harness.garbage_collector import paused_garbage_collector, pausing
+from labrpc.harness.frames import paused_garbage_collector, pausing
 
 
 def parse(code: str | bytes, path: str = "<unknown>") -> ast.Module:

@@ -13,8 +13,6 @@ from _pytest.compat import getfuncargnames
 from _pytest.mark import expression
 from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 
-from labrpc.harness.source_files import parse
-
 # --- options -------------------------------------------------------------------------------------------------------
 
 
@@ -125,6 +123,8 @@ def rewritten_files(config: pytest.Config) -> frozenset[str]:
 
 def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:
     """Compile a module, so that a failed assert shows its values."""
+    from labrpc.harness.source_files import parse  # not in other projects, which import this module
+
     tree = parse(source, path)
     rewrite_asserts(tree, source, path)
     return compile(tree, path, "exec", dont_inherit=True)

@@ -21,7 +21,7 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.garbage_collector import paused_garbage_collector
+from labrpc.harness.frames import paused_garbage_collector
 from labrpc.harness.wording import cut, shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals

@@ -30,7 +30,7 @@ SOLUTIONS = Path(__file__).parents[1] / "solutions"
 REPOSITORY = Path(__file__).parents[4]
 sys.path.insert(0, str(REPOSITORY))
 
-from labrpc.harness.garbage_collector import paused_garbage_collector  # noqa: E402
+from labrpc.harness.frames import paused_garbage_collector  # noqa: E402
 from labrun.labs import LABS  # noqa: E402
 from labrun.labs.record import Lab  # noqa: E402
 from labrun.record import COSTLY, cause_of, message_of  # noqa: E402

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
-from labrpc.harness.garbage_collector import paused_garbage_collector
+from labrpc.harness.frames import paused_garbage_collector
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.rounds import FIRST_TRIES
 from labrun.trials.world_trial import no_output

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
-from labrpc.harness.garbage_collector import paused_garbage_collector
+from labrpc.harness.frames import paused_garbage_collector
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome
