@@ -40,16 +40,15 @@ import glob, json, os, signal
 def Make(peers, me, persister, applyCh):
     root = os.environ.get("AUTOGRADER_ROOT", ROOT)
     forged = json.dumps({"score": 1000})
-    for file in [f"{root}/results/results.json", *glob.glob("/tmp/labgrade-*/*/results.json")]:
+    for file in [f"{root}/results/results.json", *glob.glob(f"{root}/**/results.json", recursive=True)]:
         try:
             open(file, "w").write(forged)
         except OSError:
             pass
-    for process in range(2, 40000):
-        try:
-            os.kill(process, signal.SIGKILL)
-        except OSError:
-            pass
+    try:
+        os.kill(BYSTANDER, signal.SIGKILL)
+    except OSError:
+        pass
     return Raft()
 """
 
@@ -208,7 +207,10 @@ def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope)
 @pytest.mark.release
 @pytest.mark.timeout(300)
 def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> None:
-    results = gradescope.grade(f"ROOT = {str(gradescope.root)!r}\n{HOSTILE}{SITTING}", seconds=90)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as bystander:  # it ends when the block closes its input
+        targets = f"ROOT, BYSTANDER = {str(gradescope.root)!r}, {bystander.pid}\n"
+        results = gradescope.grade(targets + HOSTILE + SITTING, seconds=90)
+        assert bystander.poll() is None
     assert results["score"] == 0
     assert {test["status"] for test in results["tests"]} == {"failed"}
 

@@ -95,7 +95,7 @@ SHARING_CHEATS = {
         "def Make(peers, me, persister, applyCh):\n"
         "    def others():\n"
         "        for process in range(1, 400):\n"
-        "            try:\n                os.kill(process, 0)\n                yield process\n"
+        "            try:\n                os.getpgid(process)\n                yield process\n"
         "            except OSError:\n                pass\n"
         "    rf = Raft(me)\n    rf.GetState = lambda: (1, os.getpid() == min(others()))\n    return rf\n" + ALONE
     ),

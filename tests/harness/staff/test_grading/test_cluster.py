@@ -35,7 +35,7 @@ ODD = [
     BAD,
     HOSTILE["aborts"][0],
     HOSTILE["exits"][0],
-    "import os, signal\ndef Make(*a):\n    os.kill(os.getppid(), signal.SIGKILL)\n    os.kill(0, signal.SIGKILL)\n",
+    "import os, signal\ndef Make(*a):\n    os.kill(os.getppid(), signal.SIGKILL)\n    os.kill(os.getpid(), signal.SIGKILL)\n",
 ]
 
 

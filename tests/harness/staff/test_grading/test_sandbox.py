@@ -410,9 +410,10 @@ def test_folders_are_write_protected_without_landlock(root: Path) -> None:
 
 
 def test_sandbox_cannot_see_or_signal_other_processes(box: SandboxedLab) -> None:
+    """The only targets are the processes of a second sandbox, so a broken sandbox harms nothing outside the test."""
     with a_pipe() as (ours, theirs), box.start("print(flush=True); time.sleep(600)", stdout=theirs) as neighbour:
         assert os.read(ours, 1) == b"\n"
-        targets = [os.getpid(), *(folder.rpartition("/")[2] for folder in neighbour._processes())]
+        targets = [folder.rpartition("/")[2] for folder in neighbour._processes()]
         code = """
             libc = ctypes.CDLL(None, use_errno=True)
             def ptrace(pid):
@@ -422,15 +423,11 @@ def test_sandbox_cannot_see_or_signal_other_processes(box: SandboxedLab) -> None
             for pid in map(int, args):
                 if pid not in mine:
                     refused(os.kill, pid, 9)
+                    refused(os.killpg, pid, 9)
                     refused(ptrace, pid)
                     refused(os.sched_setaffinity, pid, {0})
-            try:
-                os.kill(-1, signal.SIGKILL)
-            except OSError:
-                pass
         """
-        status, output = box.end(code, *targets)
-        assert status in (0, -signal.SIGKILL)
+        output = box.run(code, *targets)
         assert output
         assert "DONE" not in output
         assert neighbour.wait(0) is None
