@@ -56,10 +56,10 @@ from labgrade.students.meanings import Meanings
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labrun import scoring
+from labrun.catalog import DEFAULT_LAB
+from labrun.catalog.own import FILE_NAME
 from labrun.command_line.pytest_internals import selected_markers
 from labrun.cores import usable_cores
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.own import FILE_NAME
 
 DEFAULTS = Grading()
 POLICY = "keys of the policy file, with examples (docs/grading.md lists the defaults):\n\n"

@@ -6,13 +6,12 @@ Handouts, sandboxes, the lab's version and the checks of a solution all derive t
 from __future__ import annotations
 
 import functools
-import os
 from pathlib import Path
 
+from labrun.catalog import LABS, PIECES
+from labrun.catalog.record import Lab
 from labrun.home import HOME as HOME
 from labrun.home import TESTS as TESTS
-from labrun.labs import LABS, PIECES
-from labrun.labs.record import Lab
 
 STUDENT_PACKAGES = tuple(lab.package for lab in LABS)
 """The packages into which students put their own modules."""
@@ -43,9 +42,10 @@ def file_of(module: str) -> Path:
 
 @functools.cache
 def _modules_in(package: str) -> list[str]:
-    """The modules in a folder of the harness, without the one that installs an import finder."""
-    files = sorted(file for file in os.listdir(HOME.joinpath(*package.split("."))) if file.endswith(".py"))
-    return [f"{package}.{file[:-3]}" for file in files if file not in ("__init__.py", "released_names.py")]
+    """The modules and packages below a folder of the harness, without the one that installs an import finder."""
+    files = sorted(HOME.joinpath(*package.split(".")).rglob("*.py"))
+    modules = [module_of(file.relative_to(HOME).as_posix()).removesuffix(".__init__") for file in files]
+    return [module for module in modules if module not in (package, f"{package}.released_names")]
 
 
 SHARED_HARNESS = ("labgob", *_modules_in("labgob"), "labrpc", "labrpc.harness", *_modules_in("labrpc.harness"))

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from labrun.catalog import lab2, lab3
 from labrun.home import TESTS
-from labrun.labs import lab2, lab3
 from labrun.trial_id import TrialId
 
 MOVED = {

@@ -8,8 +8,8 @@ import json
 import os
 from pathlib import Path
 
+from labrun.catalog import PARTS
 from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
-from labrun.labs import PARTS
 
 RELEASE = "1.2.0"
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""

@@ -32,9 +32,9 @@ from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE
 from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
+from labrpc.harness.stacks.leaks import LeakWarning
 from labrpc.harness.supervisor import LONG_PAUSE
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill

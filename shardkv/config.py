@@ -29,7 +29,7 @@ from kvraft._harness.client import ClerkEnd, Client
 from kvraft._harness.history import describe
 from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
-from labrpc.harness.thread_report import ThreadSummary
+from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
 from raft._harness.delays import Delays
 from shardctrler.config import ControllerClient

@@ -14,8 +14,8 @@ from kvraft._harness.history import Judgement, Operation, describe, judge
 from labrpc.harness.config import BaseConfig
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.leaks import threads_using
 from labrpc.harness.observer import Observer
+from labrpc.harness.stacks.leaks import threads_using
 from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
 from raft._harness.raft_group import CALLERS

@@ -35,7 +35,7 @@ class ObservedRaft:
     Refusals and GetState are not reported: a clerk or a handler that polls would fill the journal with them.
     """
 
-    _server_number: int | None = None  # see labrpc.harness.threads.number_of
+    _server_number: int | None = None  # see labrpc.harness.stacks.threads.number_of
 
     def __init__(self, rf: Any, instance: tuple[int, int], observer: Observer) -> None:
         vars(self).update(_rf=rf, _instance=instance, _observer=observer, _server_number=instance[0])

@@ -47,11 +47,11 @@ from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
+from labrun.catalog import DEFAULT_LAB, lab_of_name
+from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
+from labrun.catalog.record import Lab
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
-from labrun.labs import DEFAULT_LAB, lab_of_name
-from labrun.labs.own import FILE_NAME, LabError, own_lab_around
-from labrun.labs.record import Lab
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 
 Mode = Literal["real", "sim", "race"]

@@ -18,7 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
-from labrun.labs import replaces_lab
+from labrun.catalog import replaces_lab
 from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error

@@ -48,12 +48,12 @@ from labgrade.running.progress import run
 from labgrade.store.grades_folder import GradesFolder, disk_errors
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
-from labrpc.harness.source_files import parse
+from labrpc.harness.stacks.source_files import parse
+from labrun.catalog import PARTS, lab_of_part
+from labrun.catalog.record import Piece
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt
-from labrun.labs import PARTS, lab_of_part
-from labrun.labs.record import Piece
 from labrun.record import Record, without_numbers
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions

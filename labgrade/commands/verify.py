@@ -22,7 +22,7 @@ from labgrade.running.progress import run
 from labgrade.store.grades_folder import GradesFolder, disk_errors
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path
-from labrun.labs.record import Piece
+from labrun.catalog.record import Piece
 
 SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 

@@ -22,7 +22,7 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Run
-from labrun.labs.record import Piece
+from labrun.catalog.record import Piece
 from labrun.solution.locate import Solution
 from labrun.solution.piece_folders import find_folders
 from labrun.trial_id import Key

@@ -31,10 +31,10 @@ from labgrade.handout import lab_copy
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
+from labrun.catalog import LABS
+from labrun.catalog.own import FILE_NAME
+from labrun.catalog.record import Lab
 from labrun.lab_files import MANIFEST, PACKAGES
-from labrun.labs import LABS
-from labrun.labs.own import FILE_NAME
-from labrun.labs.record import Lab
 from labrun.version import digests_of_harness, digests_of_tests, lab_version
 
 TOOLS = "labtools"

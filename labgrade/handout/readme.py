@@ -15,7 +15,7 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout.handout_pages import only_parts
 from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
-from labrun.labs import with_parts
+from labrun.catalog import with_parts
 from labrun.scoring import Policy
 from labrun.version import lab_version
 

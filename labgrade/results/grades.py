@@ -29,7 +29,7 @@ from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted, listed, shown, shown_path
-from labrun.labs import part_in_name
+from labrun.catalog import part_in_name
 from labrun.record import Cause, Record, without_numbers
 from labrun.scoring import cost_of_hunt
 from labrun.trial_id import Key

@@ -24,8 +24,8 @@ from labgrade.results.grades import (
 from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Roster, Student
 from labrpc.harness.wording import counted, listed, shown_seeds
+from labrun.catalog.record import Piece
 from labrun.command_line import shell
-from labrun.labs.record import Piece
 from labrun.trials_table import table
 
 MESSAGE = 200  # the most characters of a message in a table

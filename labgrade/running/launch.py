@@ -27,8 +27,8 @@ from labgrade.store.trial_results import Block
 from labgrade.submissions.pieces import add_modules, find_piece
 from labgrade.worker.run_folder import Plan, Run, Stage
 from labrun import HOME, PACKAGES
+from labrun.catalog.record import Lab
 from labrun.lab_files import SOLUTIONS
-from labrun.labs.record import Lab
 from labrun.record import Mode
 from labrun.trial_id import Key
 from labrun.version import lab_version

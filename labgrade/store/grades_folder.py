@@ -35,7 +35,7 @@ from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path
-from labrun.labs import with_parts
+from labrun.catalog import with_parts
 
 ROSTER, GROUPS, MEANINGS = "roster.csv", "groups.csv", "meanings.json"
 SCORES = "scores.csv"

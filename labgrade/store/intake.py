@@ -23,7 +23,7 @@ from labgrade.submissions.export_names import ReadName, without_suffix
 from labgrade.submissions.safe_copy import is_ignored
 from labgrade.submissions.submission import DEFAULT_PIECE, Submission, look
 from labrpc.harness.wording import listed, one_line
-from labrun.labs.record import Piece
+from labrun.catalog.record import Piece
 
 
 class NamedInOptions(NamedTuple):

@@ -15,7 +15,7 @@ from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
-from labrpc.harness.source_files import parse
+from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.wording import listed
 
 CHANGED = "its files have changed"

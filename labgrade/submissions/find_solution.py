@@ -11,8 +11,8 @@ from typing import NamedTuple
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import outline
 from labrpc.harness.wording import listed, one_line
-from labrun.labs import LABS
-from labrun.labs.own import FILE_NAME
+from labrun.catalog import LABS
+from labrun.catalog.own import FILE_NAME
 from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
 from labrun.solution.piece_folders import find_folders
 

@@ -23,7 +23,7 @@ from labgrade.submissions.find_solution import RESERVED, Source
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
 from labgrade.submissions.submission_copy import can_hold_solution, choose_solution, copy_submission
 from labrpc.harness.wording import listed, one_line, shown_path
-from labrun.labs.record import Piece
+from labrun.catalog.record import Piece
 
 
 @dataclass(frozen=True)

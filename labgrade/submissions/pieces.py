@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 
 from labgrade.submissions.safe_copy import Refused, make_folder
 from labrpc.harness.wording import joined, listed, one_line
-from labrun.labs.record import Lab, Piece
+from labrun.catalog.record import Lab, Piece
 from labrun.solution.piece_folders import find_folders, pieces_in
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
-from labrun.labs.record import Piece
+from labrun.catalog.record import Piece
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower

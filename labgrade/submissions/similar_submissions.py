@@ -15,7 +15,7 @@ from pathlib import Path
 from labgrade.base.course_solutions import files_of
 from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
-from labrpc.harness.source_files import parse
+from labrpc.harness.stacks.source_files import parse
 from labrun.solution.locate import Solution
 
 LEAST = 500  # nodes of a syntax tree; the lab's skeleton has 388

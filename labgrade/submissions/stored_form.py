@@ -14,7 +14,7 @@ from labgrade.platforms.common import Platform
 from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
 from labgrade.submissions.submission import DEFAULT_PIECE, Submission, Timing
-from labrun.labs.own import own_piece
+from labrun.catalog.own import own_piece
 
 DECISIONS = [field.name for field in dataclasses.fields(Decisions) if field.name != "late"]
 PUNCTUAL = "has_punctual_raft"  # the released key of Submission.has_punctual_solution

@@ -28,8 +28,8 @@ from labgrade.submissions.last_attempt import Attempt, last_attempt
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
 from labgrade.submissions.submission_copy import choose_solution, copy_submission
 from labrpc.harness.wording import one_line
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.record import Piece
+from labrun.catalog import DEFAULT_LAB
+from labrun.catalog.record import Piece
 
 DEFAULT_PIECE = DEFAULT_LAB.subject
 

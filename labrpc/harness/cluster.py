@@ -19,11 +19,11 @@ from dataclasses import dataclass
 import labrpc
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.leaks import end_threads, end_waits, wait_for_threads, warn_of_leaks
 from labrpc.harness.observer import Observer
+from labrpc.harness.stacks.leaks import end_threads, end_waits, wait_for_threads, warn_of_leaks
+from labrpc.harness.stacks.thread_report import describe_hang
+from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.supervisor import Supervisor
-from labrpc.harness.thread_report import describe_hang
-from labrpc.harness.threads import Stacks
 from labrpc.harness.trial import BaseTrial
 from labrpc.harness.without_kill import Crasher, threads_of
 

@@ -22,7 +22,7 @@ Observer = Callable[[bytes, bytes], None]
 class Persister:
     """The storage of one server."""
 
-    _server_number: int | None = None  # see labrpc.harness.threads.number_of
+    _server_number: int | None = None  # see labrpc.harness.stacks.threads.number_of
 
     def __init__(self, observer: Observer | None = None) -> None:
         self._observer = observer

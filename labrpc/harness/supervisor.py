@@ -10,9 +10,9 @@ from typing import NoReturn
 
 from labrpc.harness.check_events import Checks
 from labrpc.harness.failures import FailureKind, LabFailure
-from labrpc.harness.leaks import Crashed
 from labrpc.harness.observer import complete
-from labrpc.harness.threads import describe_exception, innermost_line, server_at
+from labrpc.harness.stacks.leaks import Crashed
+from labrpc.harness.stacks.threads import describe_exception, innermost_line, server_at
 from labrpc.harness.trial import BaseTrial, Step, StepKind
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here

@@ -13,8 +13,8 @@ import labrpc
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls
 from labrpc.harness.observer import Observer, complete
-from labrpc.harness.thread_report import ThreadSummary, list_threads
-from labrpc.harness.threads import SelfDeadlock, Stacks, ThreadFacts
+from labrpc.harness.stacks.thread_report import ThreadSummary, list_threads
+from labrpc.harness.stacks.threads import SelfDeadlock, Stacks, ThreadFacts
 from labrpc.harness.wording import MAX_TEXT
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here

@@ -9,7 +9,7 @@ takes them:
 - waiting for a Condition, an Event or a Queue in a method of the server.
 
 A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards. Threads that take none of these steps
-are ended in clean-up (labrpc.harness.leaks).
+are ended in clean-up (labrpc.harness.stacks.leaks).
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
-from labrpc.harness.leaks import end_current_thread, end_waits, threads_using
 from labrpc.harness.persister import Persister
+from labrpc.harness.stacks.leaks import end_current_thread, end_waits, threads_using
 
 __tracebackhide__ = True
 

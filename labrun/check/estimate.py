@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from labrun.catalog import with_parts
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
 from labrun.check.results import Results
 from labrun.lab_files import HOME, MANIFEST
-from labrun.labs import with_parts
 from labrun.scoring import Counted, Policy, cost_of_hunt
 from labrun.tally import Verdict
 from labrun.trial_id import hunt_of

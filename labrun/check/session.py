@@ -13,6 +13,9 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.wording import joined, listed
+from labrun.catalog import LABS, lab_of_test
+from labrun.catalog.own import FILE_NAME, own_lab_around
+from labrun.catalog.record import Lab
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, checks_for
 from labrun.check.estimate import graded_tests, read_policy
@@ -30,9 +33,6 @@ from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.items.inspection_summary import INSPECTION_TITLE
 from labrun.lab_files import HOME, MANIFEST
-from labrun.labs import LABS, lab_of_test
-from labrun.labs.own import FILE_NAME, own_lab_around
-from labrun.labs.record import Lab
 from labrun.solution.locate import find
 from labrun.version import lab_version
 

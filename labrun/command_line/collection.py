@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from labrun import HOME, TESTS
+from labrun.catalog import DEFAULT_LAB, LABS, PARTS, PIECES, replaces_lab, uses_harness_of
+from labrun.catalog.own import own_lab_around
+from labrun.catalog.record import Lab
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
-from labrun.labs import DEFAULT_LAB, LABS, PARTS, PIECES, replaces_lab, uses_harness_of
-from labrun.labs.own import own_lab_around
-from labrun.labs.record import Lab
 from labrun.solution import package_names
 
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m

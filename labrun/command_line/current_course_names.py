@@ -6,12 +6,12 @@ import re
 
 import pytest
 
+from labrun.catalog import DEFAULT_LAB, PARTS, lab_of_part
+from labrun.catalog.record import Piece
 from labrun.command_line import shell
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen, own_lab
 from labrun.command_line.collection import names_in_part, selecting_text
 from labrun.command_line.options import words_of
-from labrun.labs import DEFAULT_LAB, PARTS, lab_of_part
-from labrun.labs.record import Piece
 from labrun.trial_id import TrialId, hunt_of
 
 CURRENT_PARTS = {name: part for part in PARTS.values() for name in part.current_names}

@@ -12,9 +12,9 @@ from typing import Any, Literal, NamedTuple, get_args
 
 import pytest
 
+from labrun.catalog import DEFAULT_LAB, LABS, PIECES, own
 from labrun.command_line import pytest_internals
 from labrun.lab_files import has_references
-from labrun.labs import DEFAULT_LAB, LABS, PIECES, own
 
 PaperRules = Literal["off", "warn", "fail"]
 

@@ -123,7 +123,7 @@ def rewritten_files(config: pytest.Config) -> frozenset[str]:
 
 def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:
     """Compile a module, so that a failed assert shows its values."""
-    from labrpc.harness.source_files import parse  # not in other projects, which import this module
+    from labrpc.harness.stacks.source_files import parse  # not in other projects, which import this module
 
     tree = parse(source, path)
     rewrite_asserts(tree, source, path)

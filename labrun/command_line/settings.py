@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from labrun import released_names
+from labrun.catalog.record import Lab
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
 from labrun.command_line.options import (
     OPTIONS,
@@ -31,7 +32,6 @@ from labrun.command_line.options import (
 )
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import has_references
-from labrun.labs.record import Lab
 from labrun.record import Mode
 from labrun.scoring import ExtendedRules
 from labrun.solution import locate

@@ -16,7 +16,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
 
-from labrpc.harness.frames import paused_garbage_collector
+from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern, Plan

@@ -19,8 +19,9 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.threads import Place
+from labrpc.harness.stacks.threads import Place
 from labrpc.harness.wording import counted, shown
+from labrun.catalog import PARTS, lab_of_part
 from labrun.command_line.collection import wanted_labs
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
@@ -32,7 +33,6 @@ from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.labs import PARTS, lab_of_part
 from labrun.record import Record, cause_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of

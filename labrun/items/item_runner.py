@@ -21,8 +21,10 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.frames import paused_garbage_collector
+from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrpc.harness.wording import cut, shown
+from labrun.catalog import lab_of_test
+from labrun.catalog.record import Piece
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
@@ -32,8 +34,6 @@ from labrun.items import interrupted_trials
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
-from labrun.labs import lab_of_test
-from labrun.labs.record import Piece
 from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
 from labrun.solution.solutions import Solutions

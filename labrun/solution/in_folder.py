@@ -29,11 +29,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from labrpc.harness.source_files import no_syntax_warnings, parse
+from labrpc.harness.stacks.source_files import no_syntax_warnings, parse
 from labrpc.harness.wording import shown
+from labrun.catalog import DEFAULT_LAB, LABS
+from labrun.catalog.record import Piece
 from labrun.lab_files import HOME, MANIFEST, PACKAGES, STUDENT_PACKAGES
-from labrun.labs import DEFAULT_LAB, LABS
-from labrun.labs.record import Piece
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""

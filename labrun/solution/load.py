@@ -20,8 +20,8 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
+from labrun.catalog import LABS, PIECES
 from labrun.lab_files import LAB_MODULES
-from labrun.labs import LABS, PIECES
 from labrun.solution import package_names
 from labrun.solution.imports import aliases, any_normalization
 from labrun.solution.libraries import own_libraries

@@ -22,9 +22,9 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from labrun.catalog import DEFAULT_LAB
+from labrun.catalog.record import Piece
 from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.record import Piece
 
 __tracebackhide__ = True
 

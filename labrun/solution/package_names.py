@@ -21,9 +21,9 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
+from labrun.catalog import LABS
+from labrun.catalog.record import Lab
 from labrun.lab_files import HOME, PACKAGES
-from labrun.labs import LABS
-from labrun.labs.record import Lab
 from labrun.solution.imports import LOADERS
 
 

@@ -16,9 +16,9 @@ import posixpath
 from pathlib import Path
 from typing import NamedTuple
 
-from labrpc.harness.source_files import no_syntax_warnings, parse
-from labrun.labs import PIECES
-from labrun.labs.record import EntryPoint, Piece
+from labrpc.harness.stacks.source_files import no_syntax_warnings, parse
+from labrun.catalog import PIECES
+from labrun.catalog.record import EntryPoint, Piece
 from labrun.solution.in_folder import MEGABYTE, Folder, TooMuchSource
 
 _PIECES = [piece for piece in PIECES if not piece.is_one_file]

@@ -15,7 +15,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from labrpc.harness.source_files import name_of, read_source
+from labrpc.harness.stacks.source_files import name_of, read_source
 from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
 

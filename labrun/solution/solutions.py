@@ -8,8 +8,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labrun.labs import LABS
-from labrun.labs.record import Lab, Piece
+from labrun.catalog import LABS
+from labrun.catalog.record import Lab, Piece
 from labrun.solution.locate import Solution, find
 
 

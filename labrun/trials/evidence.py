@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from labrpc.harness.failures import kind_of
-from labrpc.harness.threads import describe_exception, is_of_program
+from labrpc.harness.stacks.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of

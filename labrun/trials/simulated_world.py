@@ -11,9 +11,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labrpc.harness.threads import Stacks, number_of
+from labrpc.harness.stacks.threads import Stacks, number_of
+from labrun.catalog import DEFAULT_LAB
 from labrun.lab_files import harness_of
-from labrun.labs import DEFAULT_LAB
 from labrun.moved_modules import MOVED_MODULES
 from labrun.solution.load import add_entry_points, check_imports, check_offers, load_error
 from labrun.solution.locate import Solution

@@ -8,8 +8,8 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
 
-from labrpc.harness.source_files import parse
-from labrun.labs.record import EntryPoint
+from labrpc.harness.stacks.source_files import parse
+from labrun.catalog.record import EntryPoint
 from labrun.watchers.wait_recorder import WaitRecorder
 from labsim import World
 from labsim.race.added_names import add_builtins

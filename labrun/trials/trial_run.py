@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from labrpc.harness.config import Config, Trial
 from labrpc.harness.observer import Observer
+from labrun.catalog import PARTS, part_in_name
+from labrun.catalog.record import EntryPoint, Lab
 from labrun.lab_files import harness_of
-from labrun.labs import PARTS, part_in_name
-from labrun.labs.record import EntryPoint, Lab
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
 from labrun.solution.solutions import Solutions
@@ -60,7 +60,7 @@ class Findings:
     """The findings of a trial's watchers, whether or not the test has passed."""
 
     races: Sequence[Race] = ()
-    self_deadlocks: Sequence[Any] = ()  # of labrpc.harness.threads or labsim.errors
+    self_deadlocks: Sequence[Any] = ()  # of labrpc.harness.stacks.threads or labsim.errors
     locked_call: CallSite | None = None  # only found while the journal is kept
     busy_loop: BusyLoop | None = None
     wake_ups: WakeUps | None = None  # only counted with a recording

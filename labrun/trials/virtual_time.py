@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrpc.harness.config import TIME_LIMIT, Config
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.thread_report import describe_hang, describe_thread, list_threads
-from labrpc.harness.threads import ThreadFacts, function_of
+from labrpc.harness.stacks.thread_report import describe_hang, describe_thread, list_threads
+from labrpc.harness.stacks.threads import ThreadFacts, function_of
 from labrun import HOME, LAB
-from labrun.labs.record import EntryPoint
+from labrun.catalog.record import EntryPoint
 from labrun.record import cause_of
 from labrun.solution.load import importable
 from labrun.trials.evidence import has_facts

@@ -23,8 +23,8 @@ from dataclasses import dataclass, field
 from types import FrameType
 from typing import TYPE_CHECKING, NamedTuple, Self
 
-from labrpc.harness.frames import copy_frames
-from labrpc.harness.source_files import read_source
+from labrpc.harness.stacks.frames import copy_frames
+from labrpc.harness.stacks.source_files import read_source
 from labsim.scheduler.spin_watchdog import in_debugger
 
 if TYPE_CHECKING:

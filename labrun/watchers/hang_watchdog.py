@@ -26,10 +26,10 @@ from pathlib import Path
 from types import FrameType
 
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.frames import copy_frames
 from labrpc.harness.instance import OpenCall, open_call_at
-from labrpc.harness.thread_report import describe_hang
-from labrpc.harness.threads import Stacks
+from labrpc.harness.stacks.frames import copy_frames
+from labrpc.harness.stacks.thread_report import describe_hang
+from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.trial import BaseTrial
 from labrun.code_origin import is_library
 from labrun.solution.solutions import Solutions

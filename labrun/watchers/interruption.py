@@ -16,8 +16,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, Protocol
 
-from labrpc.harness.frames import copy_frames, traceback_of
-from labrpc.harness.leaks import end_threads
+from labrpc.harness.stacks.frames import copy_frames, traceback_of
+from labrpc.harness.stacks.leaks import end_threads
 from labrpc.harness.trial import BaseTrial
 
 __tracebackhide__ = True

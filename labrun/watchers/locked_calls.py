@@ -11,7 +11,7 @@ import sys
 from types import FrameType
 
 from labrpc import Request
-from labrpc.harness.threads import held_at
+from labrpc.harness.stacks.threads import held_at
 from labrun.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 

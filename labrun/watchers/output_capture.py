@@ -4,7 +4,7 @@
         ...                                       # each line also goes to journal.printed
         show = capture.reinstall_after(show)      # for functions that replace sys.stdout, as pytest does
 
-A line belongs to the server in whose method it was printed (labrpc.harness.threads.server_at).
+A line belongs to the server in whose method it was printed (labrpc.harness.stacks.threads.server_at).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from labrpc.harness.observer import Observer
-from labrpc.harness.threads import server_at
+from labrpc.harness.stacks.threads import server_at
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.watchers.frame_copies import drop_copies
 

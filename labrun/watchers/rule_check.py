@@ -10,7 +10,7 @@ import functools
 from collections.abc import Sequence
 
 from labrpc.harness.wording import time_of
-from labrun.labs.record import Lab
+from labrun.catalog.record import Lab
 from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal
 from labwatch.findings.finding import HINT, Finding

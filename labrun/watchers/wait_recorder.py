@@ -9,7 +9,7 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 from types import FrameType
 
-from labrpc.harness.threads import Stacks, function_of
+from labrpc.harness.stacks.threads import Stacks, function_of
 from labrun.watchers.frame_copies import drop_copies
 from labsim.scheduler.wait_sampler import Blocked
 from labwatch.source import Source

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from labrpc.harness.threads import ThreadFacts
+from labrpc.harness.stacks.threads import ThreadFacts
 from labrpc.harness.wording import counted, joined, listed
 from labwatch import journal as j
 from labwatch.detectors.waits import (

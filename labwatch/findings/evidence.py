@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from labrpc.harness.failures import FailureKind
-    from labrpc.harness.threads import ThreadFacts
+    from labrpc.harness.stacks.threads import ThreadFacts
     from labwatch.findings.finding import Finding
     from labwatch.journal import Event, Journal
     from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source

@@ -12,7 +12,7 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 
-from labrpc.harness.source_files import name_of
+from labrpc.harness.stacks.source_files import name_of
 from labwatch.messages import plainly
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.index import Source

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Collection, Iterator
 from itertools import pairwise
 
-from labrpc.harness.source_files import blocks_of, head_of, name_of
+from labrpc.harness.stacks.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
 from labwatch.source.index import N, Source
 from labwatch.source.lines import Line

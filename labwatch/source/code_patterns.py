@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
 
-from labrpc.harness.source_files import name_of
+from labrpc.harness.stacks.source_files import name_of
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
 

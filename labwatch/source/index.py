@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import TypeVar
 
-from labrpc.harness.source_files import SourceFile, name_of, read_source, short_name
+from labrpc.harness.stacks.source_files import SourceFile, name_of, read_source, short_name
 from labwatch.messages import plainly
 from labwatch.source.lines import Line
 from labwatch.source.liveness import first_statement, live_statements, never_true_branches

@@ -9,7 +9,7 @@ import ast
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 
-from labrpc.harness.source_files import SourceFile, blocks_of, head_of, is_docstring, name_of
+from labrpc.harness.stacks.source_files import SourceFile, blocks_of, head_of, is_docstring, name_of
 from labwatch.messages import plainly
 
 

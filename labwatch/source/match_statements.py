@@ -13,7 +13,7 @@ from __future__ import annotations
 import ast
 import copy
 
-from labrpc.harness.source_files import SourceFile
+from labrpc.harness.stacks.source_files import SourceFile
 
 
 def without_match(file: SourceFile) -> SourceFile:

@@ -23,7 +23,7 @@ from itertools import islice, pairwise
 from types import CodeType, FrameType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any, NamedTuple
 
-from labrpc.harness.source_files import SourceFile, blocks_of, head_of, name_of, read_source
+from labrpc.harness.stacks.source_files import SourceFile, blocks_of, head_of, name_of, read_source
 from labwatch.source import Source
 from labwatch.source.code import CHANGING_METHODS
 from labwatch.state.inspection import PLAIN

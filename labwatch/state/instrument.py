@@ -26,7 +26,7 @@ import ast
 from collections.abc import Iterator
 from typing import Any, TypeVar, cast
 
-from labrpc.harness.source_files import blocks_of, is_docstring, name_of
+from labrpc.harness.stacks.source_files import blocks_of, is_docstring, name_of
 from labwatch.source.code import CHANGING_METHODS, operands_of, span_of
 from labwatch.source.match_statements import matches_all
 

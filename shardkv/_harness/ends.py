@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 import labrpc
-from labrpc.harness.leaks import end_current_thread
+from labrpc.harness.stacks.leaks import end_current_thread
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 

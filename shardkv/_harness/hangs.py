@@ -10,7 +10,7 @@ from typing import NamedTuple
 import labgob
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
-from labrpc.harness.thread_report import ThreadSummary
+from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import counted, describe_fields, named_servers, short_text
 from shardkv._harness.groups import ShardGroup
 from shardkv.api import Config, key2shard

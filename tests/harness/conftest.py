@@ -13,8 +13,6 @@ import pytest
 from support.fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
-IS_HANDOUT = (REPOSITORY / ".lab.json").exists()
-needs_whole_lab = pytest.mark.skipif(IS_HANDOUT, reason="a handout lacks the reference Raft and some lab tests")
 needs_fork = pytest.mark.skipif(sys.platform == "win32", reason="isolated servers and graders need fork")
 ISOLATE = pytest.param("--isolate", marks=needs_fork)
 
@@ -56,8 +54,6 @@ class Lab:
 
     def variant(self, body: str, name: str = "raft.py", top: str = "") -> Path:
         """Write a solution that is the reference Raft with the methods in `body` replaced."""
-        if IS_HANDOUT:
-            pytest.skip("a handout lacks the reference Raft")
         return self.solution(VARIANT.format(top=top, body=body), name)
 
     def run(self, *args: object) -> pytest.RunResult:

@@ -72,7 +72,7 @@ class Judge:
             Workers(world.scheduler),
             self.reports,
             labrpc=world.import_module("labrpc"),
-            crashed=world.import_module("labrpc.harness.leaks").Crashed,
+            crashed=world.import_module("labrpc.harness.stacks.leaks").Crashed,
         )
         world.scheduler.outside = self.clock
 

@@ -10,8 +10,8 @@ from typing import Any
 
 import labgob
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.leaks import LeakWarning
 from labrpc.harness.observer import NoObserver
+from labrpc.harness.stacks.leaks import LeakWarning
 from labrpc.harness.trial import BaseTrial, Step, StepKind
 from labrun.isolated.protocol import frames as wire
 from labrun.watchers.busy_loops import BusyLoop

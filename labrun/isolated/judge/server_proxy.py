@@ -15,7 +15,7 @@ from typing import Any
 import labgob
 import labrun.isolated.protocol.attributes  # noqa: F401 - registers the class of copies with labgob
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.thread_report import ThreadSummary
+from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.quota import Quota
@@ -56,7 +56,7 @@ class Shared:
     workers: Workers
     reports: Reports
     labrpc: Any  # the module, as the judge's world has it
-    crashed: type[BaseException]  # labrpc.harness.leaks.Crashed, in the same way
+    crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, in the same way
     quota: Quota = field(default_factory=Quota)
     transits: dict[Any, _Transit] = field(default_factory=dict)  # by labrpc.Request
     closed: bool = False  # whether the trial is over

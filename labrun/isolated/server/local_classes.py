@@ -17,7 +17,7 @@ from operator import attrgetter
 from pathlib import Path
 from types import ModuleType
 
-from labrpc.harness.source_files import parse
+from labrpc.harness.stacks.source_files import parse
 
 
 def find_class(

@@ -21,7 +21,7 @@ import traceback
 from os import _exit  # the solution's os._exit is another function
 from typing import Any, NoReturn
 
-from labrpc.harness.threads import Stacks
+from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection

@@ -22,8 +22,8 @@ from typing import Any, NoReturn
 import msgspec
 
 import labrpc
-from labrpc.harness.thread_report import ThreadSummary, describe_hang, list_threads
-from labrpc.harness.threads import Stacks, describe_exception, innermost_line
+from labrpc.harness.stacks.thread_report import ThreadSummary, describe_hang, list_threads
+from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.code_origin import is_users
 from labrun.isolated.protocol import frames as wire
@@ -172,7 +172,7 @@ class SolutionServer:
     def _end_after_kill(self, answer: wire.Frame) -> NoReturn:
         """Let the solution's threads end after Kill, report those that do not, and exit."""
         self._judge.retire()
-        leaks = self._import("labrpc.harness.leaks")
+        leaks = self._import("labrpc.harness.stacks.leaks")
         left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
         excused = self._maker.threads_without_kill()
         with warnings.catch_warnings(record=True) as found:
@@ -293,7 +293,7 @@ class SolutionServer:
 
     def _end_at_call(self, problem: str, caller: types.FrameType) -> NoReturn:
         """End the process because of a call of the solution, and tell the judge its line."""
-        threads = self._import("labrpc.harness.threads")
+        threads = self._import("labrpc.harness.stacks.threads")
         place = threads.Place(caller.f_code.co_name, caller.f_code.co_filename, caller.f_lineno)
         self.end(wire.Verdict("exit", f"{problem}\n{shown(str(place))}"))
 

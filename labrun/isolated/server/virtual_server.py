@@ -27,8 +27,8 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from labrpc.harness.source_files import read_source
-from labrpc.harness.threads import Stacks
+from labrpc.harness.stacks.source_files import read_source
+from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun import LAB
 from labrun.isolated.protocol import frames as wire
@@ -56,7 +56,13 @@ from labsim.scheduler.thread_dump import thread_states
 
 __tracebackhide__ = True
 
-MODULES = ("labgob", "labrpc", "labrpc.harness.leaks", "labrpc.harness.persister", "labrpc.harness.threads")
+MODULES = (
+    "labgob",
+    "labrpc",
+    "labrpc.harness.stacks.leaks",
+    "labrpc.harness.persister",
+    "labrpc.harness.stacks.threads",
+)
 """The modules that the server processes of all labs use."""
 
 # Limits for compiling a solution before its servers start, because the judge waits: processor time, s; size of a file

@@ -14,7 +14,7 @@ import ast
 import re
 from collections.abc import Container, Iterator
 
-from labrpc.harness.source_files import name_of
+from labrpc.harness.stacks.source_files import name_of
 from labrun.labs.lab2.model.history import HANDLERS, History
 from labrun.labs.lab2.model.message_fields import kind_of
 from labrun.labs.lab2.variables import Name, Variables, is_field

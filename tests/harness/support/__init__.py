@@ -1,1 +1,1 @@
-"""Helpers of the harness's tests that students get, too."""
+"""Helpers that several files of tests use."""

@@ -1,1 +1,1 @@
-"""Tests of the pytest plugin that need no solution of the staff."""
+"""Tests of labrun."""

@@ -1,1 +1,1 @@
-"""Tests of virtual time and of the race detector."""
+"""Tests of labsim."""

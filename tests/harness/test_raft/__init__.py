@@ -1,1 +1,1 @@
-"""Tests of the harness in raft/."""
+"""Tests of raft."""

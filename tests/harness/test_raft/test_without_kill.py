@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.frames import copy_frames
-from labrpc.harness.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
+from labrpc.harness.stacks.frames import copy_frames
+from labrpc.harness.stacks.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
 from raft.api import ApplyMsg
 from raft.config import Trial
 

@@ -1,0 +1,64 @@
+"""Read from a function's source which locks a line takes, and which locks are held there."""
+
+from __future__ import annotations
+
+import ast
+import functools
+from itertools import islice
+from types import CodeType
+from typing import NamedTuple
+
+from labrpc.harness.stacks.source_files import blocks_of, read_source
+
+
+class LocksAtLine(NamedTuple):
+    """Locks as the source writes them, such as self.mu."""
+
+    taken: list[str]  # by the line
+    held: list[str]  # at the line
+    released: set[str]  # by an earlier line; a caller may have taken them
+
+
+@functools.lru_cache(maxsize=1024)
+def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
+    """The locks at an instruction of a function."""
+    line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
+    file = read_source(code.co_filename)
+    current = file.statement_at(line or 0, column or 0)
+    if current is None or (code.co_name.startswith("<") and code.co_name != "<module>"):  # a lambda may run anywhere
+        return LocksAtLine([], [], set())
+    around = list(file.around(current))
+    function = next((node for node in around[1:] if isinstance(node, ast.FunctionDef)), file.tree)
+    before = [node for node in ast.walk(function) if isinstance(node, ast.stmt) and _start(node) < _start(current)]
+    blocks = (block for node in around for block in blocks_of(node) if any(each in around for each in block))
+    in_same_blocks = {statement for block in blocks for statement in block}
+    held: list[str] = []
+    releases: list[tuple[str, ast.AST | None]] = []  # each with the node around it
+    for statement in sorted(before, key=_start, reverse=True):
+        parent = file.parents.get(statement)
+        releases += [(path, parent) for path in _called(statement, "release")]
+        if statement in (around if isinstance(statement, ast.With) else in_same_blocks):
+            held += [path for path in _taken_by(statement) if path not in dict(releases)]
+        else:  # a finished block that acquires a lock and releases it has no effect
+            acquired = [(path, parent) for path in _called(statement, "acquire")]
+            releases = [release for release in releases if release not in acquired]
+    return LocksAtLine(_taken_by(current), held, set(dict(releases)))
+
+
+def _start(statement: ast.stmt) -> tuple[int, int]:
+    return statement.lineno, statement.col_offset
+
+
+def _taken_by(statement: ast.stmt) -> list[str]:
+    if isinstance(statement, ast.With):
+        locks = (item.context_expr for item in statement.items)
+        return [ast.unparse(lock) for lock in locks if isinstance(lock, ast.Name | ast.Attribute)]
+    return _called(statement, "acquire")
+
+
+def _called(statement: ast.stmt, method: str) -> list[str]:
+    """The lock of a statement such as `self.mu.acquire()`, or none."""
+    match statement:
+        case ast.Expr(ast.Call(func=ast.Attribute(value=lock, attr=name), args=[], keywords=[])) if name == method:
+            return [ast.unparse(lock)]
+    return []

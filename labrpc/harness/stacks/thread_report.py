@@ -1,0 +1,73 @@
+"""Put the facts about threads (labrpc.harness.stacks.threads) into words, for all ways to run a trial."""
+
+from __future__ import annotations
+
+import collections
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from labrpc.harness.stacks.threads import AwaitedLock, ThreadFacts
+
+MAX_LINES = 50  # in a list of threads
+
+
+class ThreadSummary(NamedTuple):
+    """A thread in a list of threads. Unlike its facts, it can also come from the process of an isolated server."""
+
+    name: str
+    server: int | None
+    place: str  # see describe_place
+    uses_lock: bool  # whether it holds a lock or waits for one
+
+    @classmethod
+    def of(cls, thread: ThreadFacts) -> ThreadSummary:
+        return cls(thread.name, thread.server, describe_place(thread), bool(thread.holds or thread.awaits))
+
+    def __str__(self) -> str:
+        return f"{self.name}: {self.place}"
+
+
+def describe_thread(thread: ThreadFacts) -> str:
+    """Return one line, such as "server 2 ticker: in Raft.ticker, raft.py:90, waiting for mu of server 2, held by"..."""
+    return str(ThreadSummary.of(thread))
+
+
+def describe_place(thread: ThreadFacts) -> str:
+    """Say where a thread is, which locks it holds, and what it waits for."""
+    parts = [str(thread.place or "at an unknown line")]
+    awaits = thread.awaits
+    holds = [name for name in thread.holds if awaits is None or name != awaits.name]
+    if holds:
+        parts.append(f"holding {' and '.join(holds)}")
+    if awaits is not None:
+        parts.append(f"waiting for {awaits.name}, {_describe_holder(awaits, thread)}")
+    elif thread.call:
+        parts.append(f"inside {thread.call}")
+    return ", ".join(parts)
+
+
+def _describe_holder(lock: AwaitedLock, waiter: ThreadFacts) -> str:
+    if lock.holder_place is not None:
+        itself = lock.holder == waiter.ident
+        return "which it holds itself" if itself else f"held by {lock.holder_name} ({lock.holder_place})"
+    if lock.is_acquired_by_hand:  # real threads cannot tell the holder, and the function that it has left matters more
+        return "which a function has acquired before it returned: is it released after each acquire()?"
+    return f"held by {lock.holder_name or 'an unknown thread'}"
+
+
+def describe_hang(ident: int, threads: Iterable[ThreadFacts]) -> str:
+    """Describe the thread with this ident, then the holder of the lock that it waits for, and so on."""
+    unseen = {thread.ident: thread for thread in threads}
+    chain = []
+    thread = unseen.pop(ident, None)
+    while thread is not None:
+        chain.append(describe_thread(thread))
+        lock = thread.awaits
+        thread = unseen.pop(lock.holder or 0, None) if lock and lock.holder_place else None
+    return "\n".join(chain)
+
+
+def list_threads(lines: Sequence[str]) -> list[str]:
+    """Indent the descriptions of threads for a list, and give equal ones a single line."""
+    counts = collections.Counter(lines).most_common(MAX_LINES)
+    return [f"    {line}" + (f" ({count} of them)" if count > 1 else "") for line, count in counts]

@@ -1,0 +1,71 @@
+"""Lab 2, Raft: its record, and in the folders beside this file all tools that know the protocol."""
+
+from labrun.catalog.record import EntryPoint, File, Lab, Lazy, Part, Piece
+from labrun.home import HOME, TESTS
+
+RAFT = Piece(
+    name="Raft",
+    option="--raft",
+    help="the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module "
+    "(default: the ini setting raft, or raft/raft.py)",
+    entry_points=(
+        EntryPoint(
+            "raft",
+            "Make",
+            "peers, me, persister, applyCh",
+            noun="server",
+            method="GetState",
+            before_recording=Lazy("labrun.labs.lab2.apply_messages:follow_channel"),
+        ),
+    ),
+    files=(File("raft/raft.py", "raft/skeleton.py"),),
+    usual_files=("raft.py", "raft/raft.py", "myraft.py"),
+    setting="raft",
+    package="raft",
+    aliases=("raft",),
+    released_digests=frozenset(
+        {
+            *("621bb6fafd2396e2", "baabbae43d17c4d4"),  # 97a521f
+            *("349c9c954ffe0141", "a590aa2c0b08ede4"),  # 79d03a1
+            *("194eb583a27f789a", "ce1ee639d49d724b"),  # b7ef8d7
+            *("c5ca56a30c7c2f68", "ce1ee639d49d724b"),  # e33de1a
+            *("af356b0dfa79e24f", "6be324554d262f28"),  # 3e1d70c
+        }
+    ),
+)
+
+LAB = Lab(
+    name="lab 2",
+    home=HOME,
+    tests=TESTS,
+    parts=(
+        Part("2A", "leader election", "test_2a.py", weight=1, current_names=("3A",)),
+        Part("2B", "log replication", "test_2b.py", current_names=("3B",)),
+        Part("2C", "persistence", "test_2c.py", weight=3, saves_state=True, current_names=("3C",)),
+        Part("2D", "log compaction", "test_2d.py", saves_state=True, current_names=("3D",)),
+    ),
+    pieces=(RAFT,),
+    pages=(
+        *("assignment.md", "students.md", "debugging.md", "check.md", "from-go.md"),
+        *("virtual-time.md", "races.md", "rules.md", "hunting.md"),
+    ),
+    package="raft",
+    harness="raft.config",
+    harness_modules=("raft.api", "raft.config", "raft.persister"),
+    judge=Lazy("labrun.labs.lab2.isolated.judge:RaftJudge"),
+    hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
+    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
+    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
+    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
+    examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
+    detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
+    inspections=Lazy("labrun.labs.lab2.diagnoses:INSPECTIONS"),
+    inspected_tests=(
+        *("TestReElection2A", "TestManyElections2A"),
+        *("TestFailNoAgree2B", "TestRejoin2B", "TestBackup2B"),
+        *("TestPersist12C", "TestPersist22C", "TestUnreliableAgree2C"),
+        *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D", "TestSnapshotInit2D"),
+    ),
+    narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
+    sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
+)

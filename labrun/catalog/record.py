@@ -1,0 +1,159 @@
+"""The record that describes a lab to the code that runs, checks and grades its tests.
+
+The defaults know no protocol, so an instructor's own lab (labrun.catalog.own) needs only its parts and its solution.
+Records contain only data, and refer to code with `Lazy`: pytest reads them in every project of its environment.
+"""
+
+from __future__ import annotations
+
+import pkgutil
+import posixpath
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+
+    from labrun.hunt.plan import Plan
+    from labrun.isolated.judge.judge import Judge
+    from labwatch.findings.evidence import Evidence
+    from labwatch.findings.finding import Detector
+    from labwatch.groups import Rules
+    from labwatch.views.narrator import Narrator
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Lazy(Generic[T]):
+    """A reference to a class or function, which is imported when it is needed."""
+
+    name: str  # "module:attribute"
+
+    def load(self) -> T:
+        return cast(T, pkgutil.resolve_name(self.name))
+
+
+@dataclass(frozen=True)
+class Part:
+    """A part of a lab. Its name is the marker of its tests."""
+
+    name: str
+    subject: str
+    file: str  # with its tests, in Lab.tests
+    weight: int = 2  # its share of the time in which --check repeats trials
+    saves_state: bool = False  # whether servers must save their state before they answer
+    current_names: tuple[str, ...] = ()  # of the parts with this subject on MIT's current pages (6.5840)
+
+
+@dataclass(frozen=True)
+class EntryPoint:
+    """A function of a solution with which the harness makes a server or a client."""
+
+    role: str  # the harness's word for what the function makes
+    name: str
+    parameters: str  # for messages
+    module: str = ""  # a module beside the piece's main file that may define it
+    noun: str = ""  # for what it makes, in messages about fields (labwatch.state.recording.Part); by default the role
+    method: str = ""  # by which the recorder recognises the object while the function makes it
+    before_recording: Lazy[Any] | None = None  # a labwatch.state.recorder.BeforeMake
+
+    def __str__(self) -> str:
+        return f"{self.name}({self.parameters})"
+
+
+@dataclass(frozen=True)
+class File:
+    """A file of a reference solution, and the skeleton that takes its place in a handout. Relative to Lab.home."""
+
+    reference: str
+    skeleton: str
+
+
+@dataclass(frozen=True)
+class Piece:
+    """Something that a student writes, and that an option selects. It has no absolute paths, so processes exchange it.
+
+    A piece of one file may have any name, and may be a package. A piece of several files keeps their names.
+    """
+
+    name: str  # for sentences: "your Raft"
+    option: str
+    help: str  # of the option
+    entry_points: tuple[EntryPoint, ...]
+    files: tuple[File, ...]  # the main file comes first
+    usual_files: tuple[str, ...]  # where the main file lies in a student's folder, in the order of preference
+    module: str = "solution"  # the name under which the main file is loaded
+    setting: str = ""  # the ini setting that may stand for the option
+    package: str = ""  # the lab's package that contains the reference
+    aliases: tuple[str, ...] = ()  # the lab's packages through which the piece may import its own modules
+    is_found_by_name: bool = False  # as released: only a folder of the package's name stands for the package, and of
+    # the other pieces in its option's folder only a file with the first usual name counts
+    released_digests: frozenset[str] = frozenset()  # how the SHA-256 of the main file and its skeleton began
+
+    @property
+    def main_file(self) -> str:
+        return self.files[0].reference
+
+    @property
+    def key(self) -> str:
+        """Its name in a policy's `solutions`."""
+        return self.option.removeprefix("--")
+
+    @property
+    def entry_files(self) -> list[str]:
+        """The names of the files with its entry points, if it has several files."""
+        modules = [f"{entry.module}.py" for entry in self.entry_points if entry.module]
+        return [posixpath.basename(self.main_file), *modules]
+
+    @property
+    def is_one_file(self) -> bool:
+        return len(self.files) == 1
+
+    @property
+    def default(self) -> str:
+        """The value of its option that means the reference solution, relative to Lab.home."""
+        return self.main_file if self.is_one_file else posixpath.dirname(self.main_file)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Lab:
+    """A lab: its parts, the pieces that students write, its harness, and the tools that know its protocol."""
+
+    name: str
+    home: Path  # the folder to which the files of its pieces are relative
+    tests: Path  # the folder with the files of its parts
+    parts: tuple[Part, ...]
+    pieces: tuple[Piece, ...]  # each builds on those before it; the last one is the lab's subject
+    pages: tuple[str, ...] = ()  # for students: pages of the manual, or for an instructor's lab files in `home`
+    optional_tests: tuple[str, ...] = ()  # a grading and --check leave them out, unless the policy gives them points
+    first_handout: str = ""  # the first part whose handout has the lab's package; "" if every handout has it
+
+    package: str = ""  # for students, with the harness and the reference solution
+    harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
+    harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
+    sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
+    yields_parts: bool = False  # whether a course's tests without this sign keep the names of the parts for themselves
+    sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
+
+    judge: Lazy[type[Judge]] = Lazy("labrun.isolated.judge.judge:Judge")  # runs the harness with --isolate
+    hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
+    rules: Lazy[Callable[..., Rules]] | None = None  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor
+    extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
+    newest_rules: Lazy[frozenset[str]] | None = None  # those of them that count only with --extended-rules all
+    examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
+    detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
+    inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass
+    inspected_tests: tuple[str, ...] = ()  # a few short ones of each part, which --check runs with --inspect
+    narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
+    # Returns the "tracks" of a journal's header, given the harness's trial, its journal, and the trial's evidence().
+    tracks: Lazy[Callable[[Any, Any, Mapping[str, Any]], dict[str, Any]]] | None = None
+
+    @property
+    def subject(self) -> Piece:
+        """The piece that students write in this lab."""
+        return self.pieces[-1]
+
+    def part(self, name: str) -> Part | None:
+        return next((part for part in self.parts if part.name == name), None)

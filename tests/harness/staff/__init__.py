@@ -1,1 +1,0 @@
-"""The tests, solutions and tools that a handout leaves out."""

@@ -1,1 +1,0 @@
-"""Tests of --check and --inspect with real trials."""

@@ -1,1 +1,0 @@
-"""Tests of a course's work: handouts, submissions, class lists and platforms."""

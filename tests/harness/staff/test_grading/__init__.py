@@ -1,1 +1,0 @@
-"""Tests of grading: policies, sandboxes, clusters and scores."""

@@ -1,1 +1,0 @@
-"""Tests of the pytest plugin that run the staff's solutions."""

@@ -1,1 +1,0 @@
-"""Tests of journals, the paper's rules, diagnoses and pictures."""

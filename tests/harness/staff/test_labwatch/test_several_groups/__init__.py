@@ -1,1 +1,0 @@
-"""Tests of the columns and the picture of a trial with several groups of servers."""

@@ -1,1 +1,0 @@
-"""Tests that correct solutions pass, and that broken ones are caught."""

@@ -1,0 +1,1 @@
+"""Helpers of the tests that grade submissions and run courses."""

@@ -1,0 +1,78 @@
+"""Run a lab test in virtual time with a journal, and check the rules of the paper."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from labrun.trials.simulated_world import WAKEUPS
+from labsim import World
+from labwatch import Journal, Monitor
+
+REPOSITORY = Path(__file__).parents[3]
+LAB = [REPOSITORY / package for package in ("labgob", "labrpc", "raft")]
+BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
+
+
+@dataclass
+class ObservedTrial:
+    journal: Journal
+    monitor: Monitor
+    failure: BaseException | None  # of the lab test
+
+    @property
+    def rules(self) -> set[str]:
+        return {broken.rule for broken in self.monitor.broken}
+
+
+def observe_trial(
+    raft: Path,
+    test: str,
+    seed: int,
+    *,
+    file: Path | None = None,
+    limit: int | None = None,
+    trace: list[Any] | None = None,
+    unseen: bool = False,
+) -> ObservedTrial:
+    """Run `test` of the lab, or of `file`, on the Raft in a file.
+
+    The journal keeps `limit` events, and `trace` receives those of the world. With `unseen`, no observer is installed.
+    """
+    part = test[-2:]
+    file = file or REPOSITORY / f"tests/test_{part.lower()}.py"
+    world = World(
+        f"{seed}:{test}",
+        fresh=[*LAB, file.parent, raft.parent, BROKEN],
+        limit=120.0,
+        wakeups=WAKEUPS,
+        trace=trace is not None,
+    )
+    journal = Journal(world.now, limit)
+    monitor = Monitor(durable=part in ("2C", "2D"), virtual=True)
+    journal.listen(monitor.see, monitor.kinds)
+
+    def make_config(*args: Any, **kwargs: Any) -> Any:
+        make = world.load("solution", raft).Make
+        trial = world.import_module("raft.config").Trial(
+            make, f"{seed}:{test}", lambda line: None, None if unseen else journal
+        )
+        return trial.make_config(*args, **kwargs)
+
+    failure = None
+    path = sys.path[:]
+    sys.path[:] = [str(REPOSITORY), *path, str(raft.parent), str(BROKEN)]
+    try:
+        with world:
+            world.run(getattr(world.load(file.stem, file), test), make_config)
+    except Exception as e:
+        failure = e
+    finally:
+        sys.path[:] = path
+        if trace is not None:
+            trace += world.trace or []
+    journal.catch_up()
+    assert not journal.failures, journal.failures
+    return ObservedTrial(journal, monitor, failure)

@@ -1,0 +1,62 @@
+"""Tests that correct Rafts pass the lab, however they are written.
+
+Each Raft runs the tests of lab 2 once, and all checks look at that run: the lab's verdict, warnings, the paper's rules
+and, in some tests, the race detector. Other tests run with isolated servers.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.command_line.options import RACE_SHARE
+from labrun.isolated.judge import trial as isolated
+from labrun.trials.virtual_time import VirtualTrial
+from support.paths import SOLUTIONS
+from support.solutions import solutions
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+RAFTS = [REPOSITORY / "raft/raft.py", *sorted(SOLUTIONS.glob("styles/*.py"))]
+FILES = {
+    test: file
+    for file in sorted(REPOSITORY.glob("tests/test_2?.py"))
+    for test in re.findall(r"^def (Test\w+)", file.read_text(), re.MULTILINE)
+}
+
+ISOLATED = {"TestInitialElection2A", "TestBasicAgree2B", "TestPersist32C", "TestSnapshotInit2D"}
+WITH_RACES = {"TestManyElections2A", "TestRejoin2B", "TestUnreliableChurn2C", "TestSnapshotInstallUnCrash2D"}
+QUICK = {*ISOLATED, "TestManyElections2A", "TestRejoin2B", "TestPersist12C", "TestSnapshotInstallUnreliable2D"}
+REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has the steps of TestUnreliableChurn2C
+
+
+@pytest.fixture(autouse=True, scope="module")
+def close_fork_servers() -> Iterator[None]:
+    yield
+    isolated.close()
+
+
+def runs() -> Iterator[object]:
+    for raft, test in itertools.product(RAFTS, FILES):
+        if test != REFERENCE_ONLY or raft == RAFTS[0]:
+            yield pytest.param(raft, test, id=f"{raft.stem}-{test}", marks=[] if test in QUICK else pytest.mark.slow)
+
+
+@pytest.mark.parametrize(("raft", "test"), list(runs()))
+def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
+    lines: list[str] = []
+    kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial
+    share = RACE_SHARE if test in WITH_RACES else None
+    trial = kind(solutions(raft), FILES[test], test, 1, lines.append, paper=True, race_share=share)
+    trial.run()  # raises for a failure, a race or a broken rule
+
+    assert lines[-1].startswith("  ... Passed --")
+    assert trial.findings.busy_loop is None
+    assert trial.rules is not None
+    assert trial.rules.warnings == {}
+    assert trial.rules.monitor.unchecked == []

@@ -1,0 +1,171 @@
+"""Tests of the policy key `paper`: broken rules are ignored, reported, or cost points."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labgrade.__main__ import main
+from labgrade.running import batch
+from support.observed_trial import BROKEN
+
+PLAIN = (BROKEN / "_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+
+# Each server asks for votes in term 1 at once, and gets them all. None uses them, so the lab notices nothing.
+VOTES_TWICE = (
+    PLAIN.replace("self.votedFor in (-1, args.CandidateId) and ", "").replace(
+        "    rf.go(rf.applier)\n", "    rf.go(rf.applier)\n    rf.go(ask_in_vain, rf)\n"
+    )
+    + """
+def ask_in_vain(rf):
+    time.sleep(0.01)
+    with rf.mu:
+        rf.follow(1)
+    for peer in set(range(len(rf.peers))) - {rf.me}:
+        rf.peers[peer].Call("Raft.RequestVote", RequestVoteArgs(1, rf.me), RequestVoteReply())
+"""
+)
+
+ELECTION = """
+import pytest
+
+pytestmark = [getattr(pytest.mark, "2A"), pytest.mark.own]
+
+def TestElection2A(make_config):
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+"""
+
+
+@pytest.fixture(autouse=True)
+def one_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Grade with a single election, in the file test_election.py."""
+    (tmp_path / "test_election.py").write_text(ELECTION)
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestElection2A": "2A"})
+
+
+@pytest.fixture
+def submissions(tmp_path: Path) -> list[str]:
+    """A correct Raft, one that votes twice, and one with an unusual field name."""
+    names = PLAIN.replace("CandidateId", "Asker").replace("currentTerm, self.me, len", "currentTerm, self.me + 9, len")
+    for name, source in (("right", PLAIN), ("twice", VOTES_TWICE), ("names", names)):
+        (tmp_path / f"{name}.py").write_text(source)
+    return [str(tmp_path / f"{name}.py") for name in ("right", "twice", "names")]
+
+
+def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
+    command = ["grade", *submissions, "--out", str(out), "--sim", "--trials", "2", "--seed", "1", "--confirm", "0"]
+    assert main([*command, "--with", f"{out.parent}/test_election.py", "--sandbox", "none", *how]) == 0
+    whole = json.loads((out / "grades.json").read_text())
+    return {submission["name"]: submission for submission in whole["submissions"]}
+
+
+def test_broken_rules_cost_no_points_by_default(
+    submissions: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    grades = graded(submissions, tmp_path / "out")
+    assert [grade["score"] for grade in grades.values()] == [10.0, 10.0, 10.0]
+    assert grades["right"]["look"] == []
+    assert "voted for" in grades["twice"]["look"][0]
+    assert "RequestVote, rule 2)" in grades["twice"]["look"][0]
+    assert any("is recognised as CandidateId" in what for what in grades["names"]["tests"][0]["unchecked"])
+    assert [sum(t["broken"] for t in grades[name]["tests"]) > 0 for name in grades] == [False, False, True]
+    lines = capsys.readouterr().out.splitlines()
+    begin = next(number for number, line in enumerate(lines) if line.startswith("submission"))
+    header, names, right, twice = (line.split() for line in lines[begin : begin + 4])
+    assert (header[-1], names[-1], right[-1], twice[-1]) == ("paper", "unchecked", "ok", "broken")
+    table = (tmp_path / "out/grades.csv").read_text("utf-8-sig").splitlines()
+    column = table[0].split(",").index("paper")
+    assert [line.split(",")[column].partition(" ")[2] for line in table[1:] if line.startswith("twice")] == ["broken"]
+
+
+def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[str], tmp_path: Path) -> None:
+    fail = graded(submissions[:2], tmp_path / "fail", "--paper", "fail")
+    assert fail["right"]["score"] == 10.0
+    assert fail["twice"]["score"] == 0
+    assert any(f["cause"] == "paper" for t in fail["twice"]["tests"] for f in t["failures"])
+    off = graded(submissions[1:2], tmp_path / "off", "--paper", "off", "--trials", "1")
+    assert (off["twice"]["score"], off["twice"]["look"]) == (10.0, [])
+    assert "paper" not in (tmp_path / "off/grades.csv").read_text("utf-8-sig").splitlines()[0]
+
+
+@pytest.mark.slow
+def test_feedback_says_once_which_rules_were_not_checked(submissions: list[str], tmp_path: Path) -> None:
+    graded(submissions[2:], tmp_path / "out")
+    for file in ("feedback.txt", "feedback.html"):
+        assert (tmp_path / "out/names" / file).read_text().count("is recognised as CandidateId; use this name") == 1
+
+
+@pytest.fixture
+def applies_again(tmp_path: Path) -> list[str]:
+    """A Raft that breaks only an extended rule: it puts its first entry on applyCh twice. The test commits one."""
+    (tmp_path / "test_election.py").write_text(ELECTION.replace("checkOneLeader()", "one(7, 3, True); cfg.sleep(0.1)"))
+    (tmp_path / "again.py").write_text(PLAIN.replace("in messages:", "in messages * 2:"))
+    return [str(tmp_path / "again.py")]
+
+
+def policy(tmp_path: Path, text: str) -> tuple[str, str]:
+    (tmp_path / "policy.toml").write_text(f"[tool.labgrade]\n{text}\n")
+    return "--policy", str(tmp_path / "policy.toml")
+
+
+@pytest.mark.parametrize(
+    ("text", "score", "is_listed"),
+    [
+        ('paper = "fail"', 10, True),
+        pytest.param('paper = "fail"\nextended_rules = "count"', 0, False, marks=pytest.mark.slow),
+        pytest.param("warning_cost = 0.5", 10, True, marks=pytest.mark.slow),
+        pytest.param('warning_cost = 0.5\nextended_rules = "count"', 5, True, marks=pytest.mark.slow),
+        pytest.param('paper = "fail"\nextended_rules = "off"', 10, False, marks=pytest.mark.slow),
+    ],
+)
+def test_extended_rules_cost_points_only_if_the_policy_says_so(
+    applies_again: list[str], tmp_path: Path, text: str, score: float, is_listed: bool
+) -> None:
+    grade = graded(applies_again, tmp_path / "out", *policy(tmp_path, text))["again"]
+    assert (grade["score"], any("and again at" in remark for remark in grade["look"])) == (score, is_listed)
+
+
+@pytest.mark.slow
+def test_grading_of_an_earlier_release_goes_on_without_extended_rules(
+    applies_again: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    out = tmp_path / "out"
+    graded(applies_again, out, "--trials", "1", *policy(tmp_path, 'extended_rules = "off"'))
+    settings = json.loads((out / "grading.json").read_text())
+    del settings["extended_rules"], settings["policy"]["extended_rules"]
+    (out / "grading.json").write_text(json.dumps(settings))
+    for trials in ("2", "3"):
+        grade = graded(applies_again, out, "--trials", trials)["again"]
+        assert (grade["tests"][0]["passed"], grade["look"]) == (int(trials), [])
+    with pytest.raises(AssertionError):
+        graded(applies_again, out, *policy(tmp_path, 'extended_rules = "count"'))
+    assert "extended_rules was 'off', not 'count'" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("how", "result"),
+    [
+        ("trials = 2", "6 of 10 points\n2 of 2 trials passed\nwarning: the paper forbids this: "),
+        ('trials = 1\npaper = "off"', "10 of 10 points\n1 of 1 trials passed\n\n"),
+    ],
+    ids=["warn", "off"],
+)
+def test_github_workflow_treats_broken_rules_as_the_policy_says(
+    submissions: list[str], tmp_path: Path, how: str, result: str
+) -> None:
+    policy = f'mode = "sim"\nseed = 1\nwarning_cost = 0.4\nparts = "own"\ntests = ["test_election.py"]\n{how}'
+    (tmp_path / "policy.toml").write_text(f"[tool.labgrade]\n{policy}\n")
+    assert main(["classroom", f"{tmp_path}/tree", "--policy", f"{tmp_path}/policy.toml"]) == 0
+    (tmp_path / "tree/raft/raft.py").write_text(Path(submissions[1]).read_text())
+    script = [sys.executable, ".github/grade.py"]
+    environment = {**os.environ, "PYTHONPATH": f"{tmp_path}/tree"}
+    said = subprocess.run(script, cwd=tmp_path / "tree", env=environment, capture_output=True, text=True).stdout
+    assert f"TestElection2A: {result}" in said

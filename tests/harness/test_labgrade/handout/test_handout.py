@@ -1,0 +1,383 @@
+"""Tests of the handout: it is complete, contains no solution, and its skeleton fails as it should."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labgrade.__main__ import main
+from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
+from labgrade.base.syllabus import Syllabus
+from labgrade.handout import contents as handout
+from labgrade.handout.contents import Handout
+from labgrade.handout.handout_pages import for_handout, only_parts
+from labgrade.handout.readme import Rules, readme_of_project
+from labrun.catalog import DEFAULT_LAB, PARTS
+from labrun.lab_files import SOLUTIONS
+from labrun.version import RELEASE, lab_version
+from support.fork_server import run_module
+
+
+@pytest.fixture(scope="module")
+def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("handout") / "lab"
+    Handout().make(folder)
+    return folder
+
+
+def run(tree: Path, *arguments: str) -> str:
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *arguments]
+    return subprocess.run(
+        command, cwd=tree, env={"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}, capture_output=True, text=True
+    ).stdout
+
+
+def test_handout_contains_the_skeleton_and_no_solution(tree: Path) -> None:
+    for name in ("raft/raft.py", "raft/skeleton.py"):
+        assert (tree / name).read_text() == (REPOSITORY / "raft/skeleton.py").read_text()
+    names = {str(path.relative_to(tree)) for path in tree.rglob("*")}
+    assert not {"labgrade", "tests/harness/broken", "tests/harness/staff/solutions/styles", ".git", ".ci"} & names
+    for path in tree.rglob("*.py"):
+        assert "becomeLeader" not in path.read_text(), path
+
+
+def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None:
+    def version() -> str:
+        command = [sys.executable, "-c", "from labrun.version import lab_version; print(lab_version())"]
+        return subprocess.run(command, cwd=tree, capture_output=True, text=True, check=True).stdout.strip()
+
+    tree = tmp_path / "tree"
+    Handout("2A", harness=False).make(tree)
+    for name in (*(name for name in SOLUTIONS if (tree / name).exists()), "raft/delays.py"):
+        (tree / name).write_text("# the student's own")
+    config = tree / "raft/config.py"
+    config.write_bytes(config.read_bytes().replace(b"\n", b"\r\n"))  # as Git for Windows does
+    assert version() == lab_version()
+    assert f"This is version {lab_version()} of the lab." in (tree / "README.md").read_text()
+    (tree / "tests/test_2a.py").write_text("")
+    assert version() != lab_version()
+
+
+def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
+    output = run(tree, "-m", "2A", "--sim")
+    assert f"\nlab version {RELEASE}\nlab: --raft raft/raft.py " in output
+    assert "3 failed" in output
+    assert "LabFailure: expected one leader, got none" in output
+    assert "also in TestReElection2A, TestManyElections2A" in output
+
+
+@pytest.mark.slow
+def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
+    """Run the tests that depend on the folder's contents, and only collect the others."""
+    assert "error" not in run(tree, "tests/harness", "-q", "--collect-only").splitlines()[-1]
+    files = [
+        f"tests/harness/{name}.py"
+        for name in ("test_raft/test_config", "test_labrun/test_integrity", "test_labrun/test_start_up")
+    ]
+    files.append("tests/harness/test_labrun/test_options.py::test_same_exception_in_two_tests_is_shown_once")
+    files.append("tests/harness/test_labrun/test_options.py::test_lab_3_runs_only_if_selected")
+    files.append(
+        "tests/harness/test_labrun/test_isolated_virtual.py::test_same_seed_prints_the_same_lines_in_every_run"
+    )
+    output = run(tree, *files, "-q", "-x", "-k", "not real")
+    assert "failed" not in output
+    assert "passed" in output.splitlines()[-1]
+
+
+def test_handout_pages_omit_staff_commands(tree: Path) -> None:
+    assert {page.name for page in (tree / "docs").iterdir()} == {*DEFAULT_LAB.pages}
+    for page in (tree / "README.md", *(tree / "docs").iterdir()):
+        text = page.read_text()
+        for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--"):
+            assert word not in text, page
+        assert not re.search(r"\$\w", text), page  # a placeholder
+        for link in re.findall(r"\]\(([^)#]+)", text):
+            assert "://" in link or (page.parent / link).exists(), f"{page.name}: {link}"
+
+
+def test_page_for_a_handout_names_the_file_that_students_edit() -> None:
+    page = """You write `myraft.py`: see [races](races.md#top), and [lab 3](kvraft.md).
+
+<!-- not in a handout -->
+Name your file with `--raft myraft.py`.
+<!-- end -->
+
+Start from the skeleton<!-- not in a handout -->: `cp raft/skeleton.py myraft.py`<!-- end -->.
+<!-- in a handout
+It is there already.
+-->
+$ pytest -m 3A --service mykv --raft myraft.py --sim
+    myraft.py:6 in Raft.GetState
+"""
+    expected = """You write `raft/raft.py`: see [races](races.md#top), and lab 3.
+
+Start from the skeleton.
+It is there already.
+$ pytest -m 3A --sim
+    raft.py:6 in Raft.GetState
+"""
+    assert for_handout(page, ["races.md"]) == expected
+
+
+def test_page_has_only_the_passages_about_its_parts() -> None:
+    page = """Vote.<!-- with 2B --> Append.<!-- end --><!-- with 2C --> Save.<!-- end -->
+
+<!-- with 2B -->
+On logs.
+<!-- end -->
+
+<!-- with 2C -->
+On saving.
+<!-- end -->
+
+| test | |
+| TestCount2B | |
+| TestFigure82C | |
+
+## Part 2D: snapshots
+
+Discard.
+
+## Limits
+"""
+    assert only_parts(page, ["2A", "2B"]) == "Vote. Append.\n\nOn logs.\n\n| test | |\n| TestCount2B | |\n\n## Limits\n"
+
+
+@pytest.mark.parametrize("last", PARTS)
+def test_handout_mentions_only_its_own_parts(last: str) -> None:
+    """If this fails, mark the passage as labgrade.handout.handout_pages says."""
+    syllabus = Syllabus()
+    parts = syllabus.parts_until(last)
+    names = syllabus.pages_of(parts)
+    pages = {name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names}
+    pages["README.md"] = readme_of_project(syllabus, parts, Rules(), harness=True)
+    others = [part for part in PARTS if part not in parts] + [
+        f"{word} {number}" for number in "34" for word in ("lab", "Lab") if f"{number}A" not in parts
+    ]
+    for name, page in pages.items():
+        page = re.sub(r"(?sm)^## If you follow MIT's current pages.*?^## ", "", page)  # MIT calls part 2A 3A
+        assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
+
+
+def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
+    everyday, _, rest = run(tree, "--help").partition("\ngeneral:")
+    assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
+        "--sim",
+        "--check",
+        "--trials",
+        "--seed",
+        "--picture",
+        "--raft",
+    ]
+    assert "\n  --hunt" in rest
+    assert not re.search(r"\n  (--service|--shard|--which-half)", rest)
+    assert re.search(r"(?s)\n  --service.*\n  --which-half", run_module("pytest", "--help", cwd=REPOSITORY).stdout)
+
+
+def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
+    assert "Your course tells you which parts are graded." in (tree / "README.md").read_text()
+    names = ["TestReElection2A", "TestBasicAgree2B", "TestPersist12C"]
+    Handout("2B", harness=False, grading=Grading(parts="not 2D"), names={name: name[-2:] for name in names}).make(
+        tmp_path
+    )
+    readme = (tmp_path / "README.md").read_text()
+    assert "The tests of parts 2A to 2C are graded: see [How you are graded](#how-you-are-graded)." in readme
+    assert "The lab's tests of part 2C are not in this handout." in readme
+    assert "Each test of parts 2A to 2C has 20 trials" in readme
+
+
+def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
+    project = tomllib.loads((tree / "pyproject.toml").read_text())["project"]
+    ours = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
+    assert project["version"] == RELEASE
+    for key in ("name", "version", "requires-python", "entry-points"):
+        assert project[key] == ours[key]
+    assert [name.partition(">")[0] for name in [*project["dependencies"], "jinja2", "pyyaml"]] == [
+        name.partition(">")[0] for name in ours["dependencies"]
+    ]
+
+
+def test_handout_rejects_an_existing_folder(tmp_path: Path) -> None:
+    (tmp_path / "thesis.txt").write_text("years of work")
+    with pytest.raises(GradingError, match="exists already: name a new folder"):
+        Handout().make(tmp_path)
+    result = run_module("labgrade", "handout", tmp_path)
+    assert (result.returncode, result.stdout) == (2, "")
+    assert result.stderr.startswith("labgrade: ")
+
+
+def test_handout_says_how_to_leave_out_parts_that_are_not_graded(tmp_path, capsys):
+    (tmp_path / "policy.toml").write_text('[tool.labgrade]\nparts = "2A"\n')
+    assert main(["handout", str(tmp_path / "lab"), "--policy", str(tmp_path / "policy.toml")]) == 0
+    assert "the policy grades nothing after 2A; --part 2A leaves out" in capsys.readouterr().out
+
+
+def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "test_mine.py").write_text("# mine\n")
+    (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestReElection2A = 25}\n')
+    tree = tmp_path / "tree"
+    how = ["--part", "2B", "--with", str(tmp_path / "test_mine.py"), "--without-harness-tests"]
+    assert main(["handout", str(tree), *how]) == 0
+    said = capsys.readouterr().out
+    assert f"{tree}: the lab for students, with the tests of parts 2A to 2B, tests/test_mine.py, without the" in said
+    assert f"students write {tree}/raft/raft.py; all tests fail until then. Try it there: pytest -m 2A --sim" in said
+    assert sorted(path.name for path in (tree / "tests").iterdir()) == ["test_2a.py", "test_2b.py", "test_mine.py"]
+    readme = (tree / "README.md").read_text()
+    assert "| 2B | log replication |" in readme
+    for word in (
+        "pytest -m 2C",
+        "pytest -m 2D",
+        "| 2C",
+        "| 2D",
+        "TestFigure8",
+        "tests/harness",
+        "How you are graded",
+    ):
+        assert word not in readme, word
+    assert main(["handout", str(tmp_path / "told"), "--policy", str(tmp_path / "policy.toml")]) == 0
+    told = (tmp_path / "told/README.md").read_text()
+    assert "## How you are graded\n\nEach test of part 2A has 20 trials in virtual time" in told
+    assert "| TestReElection2A | 25 |" in told
+    (tmp_path / "told/labrpc/__init__.py").unlink()
+    assert main(["handout", str(tmp_path / "told"), "--update"]) == 0  # it keeps its text about grading
+    assert "updated: labrpc/__init__.py\n" in capsys.readouterr().out
+    assert (tmp_path / "told/README.md").read_text() == told
+
+
+def test_handout_update_keeps_files_of_the_student(
+    tree: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    mine = tmp_path / "mine"
+    shutil.copytree(tree, mine)
+    manifest = json.loads((mine / ".lab.json").read_text())
+    old = {"labrpc/__init__.py": "older\n", "labrpc/gone.py": "gone\n", "README.md": "older\n"}
+    for name, text in old.items():  # as if an older lab had written them
+        (mine / name).write_text(text)
+        manifest["files"][name] = hashlib.sha256(text.encode()).hexdigest()
+    (mine / ".lab.json").write_text(json.dumps({**manifest, "lab": "1.0.0+0123456789ab"}))
+    theirs = {"raft/raft.py": "my Raft\n", "raft/util.py": "mine\n", "notes.txt": "mine\n", "README.md": "my notes\n"}
+    for name, text in theirs.items():
+        (mine / name).write_text(text)
+    assert main(["handout", str(mine), "--update"]) == 0
+    said = capsys.readouterr().out
+    assert f"{mine}: from lab 1.0.0+0123456789ab to 1." in said
+    assert "updated: labrpc/__init__.py\n" in said
+    assert "removed: labrpc/gone.py\n" in said
+    assert "changed by the student, so the new version is in: README.md.new\n" in said
+    assert {name: (mine / name).read_text() for name in theirs} == theirs
+    assert not (mine / "labrpc/gone.py").exists()
+    for name in ("labrpc/__init__.py", ".lab.json"):
+        assert (mine / name).read_text() == (tree / name).read_text()
+    assert (mine / "README.md.new").read_text() == (tree / "README.md").read_text()
+    assert not list(mine.rglob("*.part"))
+    (tmp_path / "labgrade").mkdir()
+    for name in ("plugin.py", "__main__.py"):  # as in this repository
+        (tmp_path / "labgrade" / name).touch()
+    assert main(["handout", str(tmp_path), "--update"]) == 2
+    assert "--update needs a folder made by handout" in capsys.readouterr().err
+
+
+def test_interrupted_handout_update_can_be_repeated(
+    tree: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    mine = tmp_path / "mine"
+    shutil.copytree(tree, mine)
+    manifest = json.loads((mine / ".lab.json").read_text())
+    for name in ("labgob/__init__.py", "labrpc/__init__.py", "tests/test_2a.py"):
+        (mine / name).write_text("older\n")
+        manifest["files"][name] = hashlib.sha256(b"older\n").hexdigest()
+    (mine / ".lab.json").write_text(json.dumps(manifest))
+    replace = os.replace
+
+    def interrupted(source: Path, target: Path) -> None:
+        if target.parent.name == "labrpc":
+            raise KeyboardInterrupt
+        replace(source, target)
+
+    monkeypatch.setattr(os, "replace", interrupted)
+    assert main(["handout", str(mine), "--update"]) == 130
+    monkeypatch.undo()
+    assert main(["handout", str(mine), "--update"]) == 0
+    assert "updated: labrpc/__init__.py, tests/test_2a.py\n" in capsys.readouterr().out
+    assert not list(mine.rglob("*.new"))
+
+
+def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    tree = tmp_path / "tree"
+    assert main(["handout", str(tree), "--part", "3A"]) == 0
+    readme = (tree / "README.md").read_text()
+    assert "(docs/kvraft.md)" in readme
+    assert "For lab 3, hand in the folders `raft` and `kvraft`." in readme
+    for page in (tree / "docs").iterdir():
+        for word in ("python -m labgrade", "myraft", "mykv", "on the reference", "<!--"):
+            assert word not in page.read_text(), page
+    (tree / "tests/test_3a.py").write_text("older\n")
+    manifest = json.loads((tree / ".lab.json").read_text())
+    manifest["files"]["tests/test_3a.py"] = hashlib.sha256(b"older\n").hexdigest()
+    (tree / ".lab.json").write_text(json.dumps(manifest))
+    assert main(["handout", str(tree), "--update"]) == 0
+    said = capsys.readouterr().out
+    assert "updated: tests/test_3a.py\n" in said
+    assert "removed" not in said
+
+
+def test_update_keeps_a_lab_3_of_the_course(tmp_path: Path) -> None:
+    (tmp_path / "test_3a.py").write_text("# the course's own\n")
+    Handout(tests=[tmp_path / "test_3a.py"], harness=False).make(tmp_path / "tree")
+    assert Handout("2A").update(tmp_path / "tree")[1:] == ["nothing has changed"]
+
+
+def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    tree, own = tmp_path / "tree", tmp_path / "test_mine.py"
+    own.write_text("# mine\n")
+    assert main(["handout", str(tree), "--part", "2B", "--with", str(own), "--without-harness-tests"]) == 0
+    capsys.readouterr()
+    for _ in range(2):
+        assert main(["handout", str(tree), "--update"]) == 0
+        assert "nothing has changed" in capsys.readouterr().out
+    own.write_text("# better\n")
+    assert main(["handout", str(tree), "--with", str(own), "--update"]) == 0
+    assert "updated: tests/test_mine.py\n" in capsys.readouterr().out
+    (tree / "tests/test_mine.py").write_text("# changed by the student\n")
+    assert main(["handout", str(tree), "--update"]) == 0
+    assert (tree / "tests/test_mine.py").read_text() == "# changed by the student\n"
+
+
+def test_handout_that_git_has_given_windows_line_ends_is_updated(
+    tree: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    mine = tmp_path / "mine"
+    shutil.copytree(tree, mine)
+    manifest = json.loads((mine / ".lab.json").read_text())
+    (mine / "labrpc/__init__.py").write_text("older\n")
+    manifest["files"]["labrpc/__init__.py"] = hashlib.sha256(b"older\n").hexdigest()
+    (mine / ".lab.json").write_text(json.dumps(manifest))
+    for path in mine.rglob("*"):
+        if path.is_file() and path.suffix != ".png":
+            path.write_bytes(path.read_bytes().replace(b"\n", b"\r\n"))
+    assert main(["handout", str(mine), "--update"]) == 0
+    assert capsys.readouterr().out.splitlines()[1:] == ["updated: labrpc/__init__.py"]
+    assert not list(mine.rglob("*.new"))
+
+
+def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(tmp_path: Path) -> None:
+    """Earlier releases wrote a digest of the unchanged bytes into the manifest."""
+    own, student = tmp_path / "test_own.py", tmp_path / "student"
+    own.write_bytes(b"# first edition\r\n")
+    Handout(tests=[own], harness=False).make(student)
+    manifest = json.loads((student / handout.MANIFEST).read_text())
+    manifest["files"]["tests/test_own.py"] = hashlib.sha256(own.read_bytes()).hexdigest()
+    (student / handout.MANIFEST).write_text(json.dumps(manifest))
+    own.write_bytes(b"# second edition\r\n")
+    assert Handout(tests=[own], harness=False).update(student)[1:] == ["updated: tests/test_own.py"]

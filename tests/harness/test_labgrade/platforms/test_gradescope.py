@@ -1,0 +1,142 @@
+"""Tests of Gradescope's "Export Submissions": each folder gets the students and the time that the YAML file has."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from support.course.small_course import FAILS, PASSES, SmallCourse
+from support.course.small_course import course as course
+
+ADA = "  - :name: Ada Bos\n    :sid: 0101\n    :email: ada@x.example\n"
+BEN = "  - :name: Benny\n    :sid: \n    :email: ben@x.example\n"
+CY = "  - :name: \"C\\xFD Fox\"\n    :sid: '103'\n"
+RESULTS = "  :results: !ruby/hash:ActiveSupport::HashWithIndifferentAccess\n    output: |+\n      ...\n\n  :history:\n  - :created_at: 2020-01-01\n"
+CLASS = "Name,SID,Email\nAda Bos,0101,ada@x.example\nBen Eng,102,ben@x.example\nCý Fox,103,cy@x.example\n"
+METADATA = "in/submission_metadata.yml"
+
+
+def entry(number: int, submitters: str, time: str = "2026-12-21 04:59:30.861687000 Z") -> str:
+    return f"submission_{number}:\n  :submitters:\n{submitters}{RESULTS}  :created_at: {time}\n...\n"
+
+
+@pytest.fixture
+def export(course: SmallCourse) -> SmallCourse:
+    """Ada and Ben have handed in a correct Raft together. Cy's fails, and its number is Ben's ID."""
+    course.write("in/submission_2001/raft.py", PASSES)
+    course.write("in/submission_102/raft.py", FAILS)
+    course.write(METADATA, f"---\n{entry(2001, ADA + BEN)}{entry(102, CY)}")
+    course.write("class.csv", CLASS)
+    return course
+
+
+@pytest.mark.parametrize("files", ["in/*", "in/submission_*[0-9]"])
+def test_each_submitter_gets_the_score(export: SmallCourse, files: str) -> None:
+    printed = export.grade("--roster", "class.csv", files=files)
+    assert export.upload() == {"Ada Bos": "10", "Ben Eng": "10", "Cý Fox": "0"}
+    assert "left out" not in printed
+    assert "questions:\n  Gradescope's export has no due date" in printed
+
+
+def test_submissions_have_their_students_without_a_class_list(export: SmallCourse) -> None:
+    export.grade()
+    students = {name: (g["student"], g["id"]) for name, g in export.grades().items()}
+    assert students == {"Ada_Bos_Benny": ("Ada Bos, Benny", "0101"), "Cý_Fox": ("Cý Fox", "103")}
+
+
+@pytest.mark.parametrize(
+    ("due", "points"),
+    [
+        ("2026-12-20 23:59 -05:00", "10"),
+        ("2026-12-20 23:58 -0500", "5"),
+        ("20.12.2026 23:59 GMT+1", "5"),
+        ("2026-12-21T04:59:00Z", "10"),
+        ("2026-12-22", "10"),
+        ("2026-12-19", "5"),
+        ("2026-12-20 23:59", None),
+        ("Sunday 20 December", None),
+    ],
+)
+def test_time_is_compared_with_the_due_date_in_its_zone(export: SmallCourse, due: str, points: str | None) -> None:
+    export.write("class.csv", f"Email,Due\nada@x.example,{due}\nben@x.example,{due}\n")
+    printed = export.grade("--roster", "class.csv", files="in/*2001")
+    assert export.upload().get("ada@x.example") == points
+    assert ("like 2026-12-31 23:59 -05:00" in printed, "questions" in printed) == (not points, not points)
+
+
+@pytest.mark.parametrize(
+    ("number", "delay", "points"), [(2001, "00:00:00", "50"), (2001, "13:29:30", "25"), (2002, "00:00:00", None)]
+)
+def test_table_of_grades_tells_the_lateness_of_the_same_attempt(
+    export: SmallCourse, number: int, delay: str, points: str | None
+) -> None:
+    header = "Name,SID,Email,Total Score,Max Points,Status,Submission ID,Submission Time,Lateness (H:M:S)"
+    rest = f"0.0,50.0,Graded,{number},2026-12-20 23:59:30 -0500,{delay}"
+    export.write("class.csv", f"{header}\nAda Bos,0101,ada@x.example,{rest}\nBen Eng,,ben@x.example,{rest}\n")
+    printed = export.grade("--roster", "class.csv", files="in/*2001")
+    assert (export.upload().get("Ben Eng"), "is about another attempt" in printed) == (points, not points)
+
+
+def test_newer_export_replaces_an_attempt(export: SmallCourse) -> None:
+    export.write("class.csv", CLASS.replace("Email", "Email,Due").replace("example", "example,2026-12-22"))
+    export.grade("--roster", "class.csv")
+    export.write("in/submission_2003/raft.py", PASSES)
+    export.write(METADATA, entry(2001, ADA + BEN) + entry(2003, CY, "2026-12-24 10:00:00.000000000 -08:00"))
+    assert "submission_metadata.yml does not list them: submission_102" in export.grade()
+    for printed in (export.grade(), export.run("regrade", "out", "fox"), export.run("return", "out")):
+        assert "questions" not in printed
+        assert export.scores() == {"Ada_Bos_Benny": 10, "Cý_Fox": 5}
+
+
+def test_unclear_submitter_is_asked_about_and_the_partner_keeps_the_score(export: SmallCourse) -> None:
+    export.write("class.csv", CLASS.replace("ben@", "b.eng@").replace("Cý Fox", "Dan Roe"))
+    printed = export.grade("--roster", "class.csv")
+    assert "Benny does not get the score of Ada_Bos_Benny: the class list lacks this student" in printed
+    assert "'103' fits Dan Roe (row 4), but 'Cý Fox' fits nobody" in printed
+    assert export.upload() == {"Ada Bos": "10"}
+    export.run("assign", "out", "Ada_Bos_Benny", "Ben Eng")
+    assert export.upload() == {"Ada Bos": "10", "Ben Eng": "10"}
+
+
+@pytest.mark.parametrize(("student", "expected"), [("Ada Bos", {"Ada Bos", "Ben Eng"}), ("Cý Fox", {"Cý Fox"})])
+def test_assign_replaces_the_submitters_only_by_another_student(
+    export: SmallCourse, student: str, expected: set[str]
+) -> None:
+    export.grade("--roster", "class.csv", files="in/*2001")
+    export.run("assign", "out", "Ada_Bos_Benny", student)
+    assert export.upload().keys() == expected
+
+
+def test_folder_without_the_yaml_file_is_read_by_its_name(export: SmallCourse) -> None:
+    Path(METADATA).unlink()
+    export.grade("--roster", "class.csv")
+    assert list(export.scores()) == ["submission_102", "submission_2001"]
+
+
+@pytest.mark.parametrize("whole", ["in", "export.zip"])
+def test_whole_export_is_no_submission(export: SmallCourse, whole: str) -> None:
+    shutil.make_archive("export", "zip", base_dir="in")
+    printed = export.run("grade", whole, "--out", "out", status=2)
+    assert "holds the submissions of 2 students" in printed
+    assert printed.endswith("/in/*\n")
+
+
+@pytest.mark.parametrize("text", ["", "submission_1: [", "- a\n", "submission_1:\n  :score: 1\n", "a: *b\n", "\0"])
+def test_damaged_yaml_file_is_reported(export: SmallCourse, text: str) -> None:
+    export.write(METADATA, text)
+    printed = export.run("grade", "in/submission_2001", "--out", "out", status=2)
+    assert "submission_metadata.yml is not as Gradescope writes it" in printed
+
+
+def test_tags_are_not_executed(export: SmallCourse) -> None:
+    export.write(METADATA, entry(2001, ADA, "!!python/object/apply:os.mkdir [made]"))
+    export.grade()
+    assert not Path("made").exists()
+
+
+def test_missing_pyyaml_is_reported(export: SmallCourse, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "yaml", None)
+    assert "needs PyYAML" in export.run("grade", "in/submission_2001", "--out", "out", status=2)

@@ -1,0 +1,62 @@
+"""Tests of the grader's HTML pages, written from grades that no trial has produced."""
+
+from __future__ import annotations
+
+import html
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from labgrade.base.policy import Grading
+from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade
+from labgrade.results.pages import rendering, write_pages
+from labgrade.results.texts import Agenda, Message
+from labwatch.picture import source_hash
+from support.course.small_course import PASSES, SmallCourse
+from support.course.small_course import course as course
+
+MARKUP = """<blink a="{{ 6 * 7 }}">'&"""
+
+
+def written(out: Path, grades: list[Grade], agenda: Agenda) -> dict[str, str]:
+    """Write the pages, and return their text by their paths in `out`."""
+    for g in grades:
+        (out / g.name).mkdir(exist_ok=True)
+    write_pages(out, grades, Grading(), agenda)
+    return {str(page.relative_to(out)): page.read_text(encoding="utf-8") for page in out.rglob("*.html")}
+
+
+def test_every_text_is_escaped(tmp_path: Path) -> None:
+    m = MARKUP
+    (tmp_path / m).mkdir()
+    (tmp_path / m / "file").write_text(m)
+    failures = [Failure(m, [1], m, causes=[m], log="file", picture="file")]
+    tests = [TestGrade(f"Test{m}2A", 1, 2, 5, 10, failures, warnings={m: 1}, unchecked=[m])]
+    hunted = [HuntResult(m, "lab", m, m, m, 1)]
+    grade = Grade(m, m, 5, 10, m, m, solution=m, lab=m, notes=[m], look=[m], tests=tests, hunted=hunted, names=m)
+    message = Message(m, m, (m,), m)
+    pages = written(tmp_path, [grade], Agenda([f"{m} `{m}`"], [message], [message], [[m, "\udcff"]]))
+    assert len(pages) == 4
+    for page in pages.values():
+        assert "<blink" not in page
+        assert m in html.unescape(page)
+    assert f"{m} <code>{m}</code>" in html.unescape(pages["index.html"])
+
+
+def test_styles_and_scripts_fit_the_hashes_in_the_page(tmp_path: Path) -> None:
+    grade = Grade("ada", "ada.py", 10, 10, tests=[TestGrade("TestX2A", 1, 1, 10, 10, [])])
+    page = written(tmp_path, [grade], Agenda())["index.html"]
+    for kind in ("style", "script"):
+        (source,) = re.findall(f"<{kind}>(.+?)</{kind}>", page, re.DOTALL)
+        assert f"{kind}-src {source_hash(source)} " in page
+
+
+def test_missing_jinja2_is_reported_before_any_trial(course: SmallCourse, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "jinja2", None)
+    rendering.load_templates.cache_clear()
+    course.write("in/ada.py", PASSES)
+    printed = course.run("grade", "in/ada.py", "--out", "out", status=2)
+    assert printed == "labgrade: the pages need Jinja2. In the folder of the lab, run: pip install -e .\n"
+    assert not Path("out").exists()

@@ -1,0 +1,217 @@
+"""Tests of what a grading returns: the files to upload, the feedback pages, and the things left for the staff to do."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labgrade.base.policy import Grading
+from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _remarks
+from labgrade.results.pages import write_pages
+from labgrade.results.publish import _keep_files
+from labgrade.results.texts import Agenda, agenda_lines
+from labwatch.picture import page
+from support import browser
+from support.course.small_course import FAILS, PASSES, SmallCourse
+from support.course.small_course import course as course
+
+WORKSHEET = """Identifier,Full name,Username,Email address,Status,Group,Grade,Maximum Grade
+Participant 70,Ada Bos,abos72,ada@x.example,Submitted,Team A,,100.00
+Participant 71,Ben Eng,beng70,ben@x.example,Submitted,Team A,,100.00
+Participant 72,Chloé Ng,cng71,chloe@x.example,Submitted,Team B,,100.00
+Participant 73,Dan Roe,droe74,dan@x.example,No submission,Team C,,100.00
+Participant 74,Eve Sim,esim75,eve@x.example,Submitted,Default group,,100.00
+"""
+GRADEBOOK = """Student,ID,SIS User ID,SIS Login ID,Section,Raft (4711)
+    Points Possible,,,,,25.00
+"Bos, Ada",70,U0,ada@x.example,1,
+"Eng, Ben",71,U1,ben@x.example,1,
+"Ng, Chloé",72,U2,chloe@x.example,1,
+"""
+
+
+@pytest.fixture
+def moodle(course: SmallCourse) -> SmallCourse:
+    """Three groups have handed in. The number of Team B is also Ada's."""
+    course.write("in/Team A_5_assignsubmission_file/raft.py", PASSES)
+    course.write("in/Team B_70_assignsubmission_file/raft.py", "")
+    course.write("in/Default group_assignsubmission_file/raft.py", FAILS)
+    course.write("class.csv", WORKSHEET)
+    return course
+
+
+def test_groups_from_moodle_get_their_scores_and_feedback(moodle: SmallCourse) -> None:
+    moodle.grade()
+    assert moodle.upload("moodle.csv", score=2) == {"Participant 5": "10"}
+    for again in ("--roster", "class.csv"), ():  # the class list is kept
+        told = moodle.run("return", "out", *again)
+        assert moodle.upload(key=1) == {"Ada Bos": "100", "Ben Eng": "100", "Eve Sim": "0"}
+        assert not Path("out/moodle.csv").exists()
+        assert moodle.feedback_zip() == [
+            f"{who}_assignfeedback_file_feedback.html" for who in ("Team A_5", "Team B_70")
+        ]
+        assert "1 student without a submission:\n  Dan Roe dan@x.example\n" in told
+        assert (
+            "  Chloé Ng chloe@x.example: Your submission could not be graded: raft.py in the submission is empty"
+            in told
+        )
+        assert told.splitlines()[-4:] == [
+            "upload out/scores.csv: the scores of 3 students in 'Grade', scaled from 10 to 100 points",
+            "Moodle 5.2 and later do not import a score of 0: enter it by hand for Eve Sim (Participant 74)",
+            "then upload out/feedback.zip: the feedback pages of 2 submissions",
+            "the zip lacks Default_group: send the pages in out/feedback yourself",
+        ]
+    index = Path("out/index.html").read_text()
+    assert 'href="mailto:chloe@x.example?subject=Your%20Raft&amp;body=Your%20submission' in index
+    assert 'href="mailto:dan@x.example?subject=Your%20Raft&amp;body=We%20have%20not' in index
+    assert "Chloé" not in "".join(page.read_text() for page in Path("out/anonymous").iterdir())
+
+
+def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course: SmallCourse) -> None:
+    course.write("in/team_1_LATE_71_9001_raft.py", PASSES)
+    course.write("in/ngchloé_72_9002_raft.py", PASSES)
+    course.write("class.csv", GRADEBOOK)
+    course.write("teams.csv", 'name,canvas_user_id,group_name\n"Bos, Ada",70,Team 1\n"Eng, Ben",71,Team 1\n')
+    assert "team_1_71: the name in the file is not the student's" in course.grade("--roster", "class.csv")
+    course.run("return", "out", "--groups", "teams.csv")
+    assert "questions" not in course.grade()  # the groups are kept
+    assert course.upload(key=1) == {"70": "12.5", "71": "12.5", "72": "25"}
+    assert not Path("out/canvas.csv").exists()
+    names = ("ngchloe_72_9002", "team1_71_9001")  # one for a group; no other number may stand before the user's
+    assert course.feedback_zip() == [f"{name}_feedback.html" for name in names]
+    words = re.sub(r"<style>.*</style>|<[^>]*>", " ", Path("out/feedback/team_1_71.html").read_text(), flags=re.DOTALL)
+    assert re.search(r"Bos, Ada; Eng, Ben.*late: 12.5 points are lost.*12.5\s+of 25 points.*25 of 25", words, re.DOTALL)
+    assert "team_1_71 (Bos, Ada; Eng, Ben): 12.5 of 25 points" in course.run("explain", "out", "ada")
+    assert "<td>Ng, Chloé</td>" in Path("out/index.html").read_text()
+
+
+def test_platforms_file_is_written_beside_a_list_of_another_kind(course: SmallCourse) -> None:
+    """Moodle would give the score and the page to the participant with the number of Ada's seat."""
+    course.write("in/Ada Bos_70_assignsubmission_file_raft.py", PASSES)
+    course.write("in/Team A_12_assignsubmission_file_raft.py", PASSES)
+    course.write("seats.csv", "Name,Seat,Group\nAda Bos,Seat 12,\nBen Eng,Seat 13,Team A\n")
+    course.grade("--roster", "seats.csv")
+    assert course.upload("moodle.csv", score=2) == {"Participant 70": "10"}
+    assert course.feedback_zip()[0] == "Ada Bos_70_assignfeedback_file_feedback.html"
+
+
+def test_student_in_two_groups_is_named_once(moodle: SmallCourse) -> None:
+    """The class list has a row for each group that the student is in."""
+    rows = WORKSHEET.splitlines()
+    moodle.write(
+        "class.csv", "\n".join([*rows, rows[3].replace("Team B", "Team D"), rows[4].replace("Team C", "Team D")])
+    )
+    told = moodle.grade("--roster", "class.csv")
+    assert "1 student without a submission:\n  Dan Roe dan@x.example\n" in told
+    assert "  Chloé Ng chloe@x.example: Your" in told
+
+
+def test_submission_without_a_student_is_named(moodle: SmallCourse) -> None:
+    moodle.write("other.csv", "Name,ID\nAda Bos,1001\n")
+    assert "other.csv has no student for Default_group, Team_A_5, Team_B_70" in moodle.grade("--roster", "other.csv")
+    assert not list(Path("out/feedback").iterdir())
+
+
+def test_members_of_a_team_may_hand_in_the_same_code(course: SmallCourse) -> None:
+    for name in ("ada_bos", "ben_eng"):
+        course.write(f"in/{name}.py", (REPOSITORY / "tests/harness/staff/solutions/styles/ticker.py").read_text())
+    course.grade()
+    for group in (8, 7):
+        course.write("class.csv", f"Name,Group\nAda Bos,7\nBen Eng,{group}\n")
+        told = course.run("return", "out", "--roster", "class.csv")
+        assert ("  ada_bos, ben_eng\n" in told, "questions" in told) == (group == 8, False)
+
+
+def test_scores_with_missing_trials_are_not_uploaded(course: SmallCourse) -> None:
+    for file in ("bosada_70_9001_raft.py", "engben_71_9002_raft.py", "Chloé Ng_72_assignsubmission_file_raft.py"):
+        course.write(f"in/{file}", PASSES)
+    course.grade()
+    told = course.grade("--trials", "2", "--only", "bosada")
+    assert "left out of the files to upload, because trials are missing: Chloé_Ng_72, engben_71" in told
+    assert course.upload("canvas.csv") == {"bosada": "10"}
+    assert not Path("out/moodle.csv").exists()
+    assert course.feedback_zip() == ["bosada_70_9001_feedback.html"]
+    assert [page.name for page in Path("out/feedback").iterdir()] == ["bosada_70.html"]
+
+
+def test_raft_that_cannot_be_imported_has_no_score(course: SmallCourse) -> None:
+    course.write("in/bosada_70_9001_raft.py", FAILS)
+    course.grade()
+    assert course.upload("canvas.csv") == {"bosada": "0"}
+    (records,) = Path("out").glob("*/runs/*/box/report/records.jsonl")
+    records.write_text(records.read_text().replace('"cause":"lab"', '"cause":"import"'))
+    assert "write to these students, who have no score:\n  bosada" in course.run("return", "out")
+    assert not Path("out/canvas.csv").exists()
+
+
+def test_unchecked_rules_take_one_line_below_the_rest(tmp_path: Path) -> None:
+    unchecked = [f"not checked: no field like {field}" for field in ("Term", "LeaderId", "Entries")]
+    tests = [TestGrade(f"Test{k}2A", 1, 1, 1.0, 1.0, [], unchecked=unchecked) for k in range(12)]
+    grades = [Grade("ada", "ada.py", 12.0, 12.0, tests=tests, look=[*_remarks(tests), "a doubt"])]
+    agenda = Agenda(questions=["whose is it?"])
+    assert list(filter(None, agenda_lines(agenda, grades))) == [
+        *("questions:", "  whose is it?", "look at:", "  ada: a doubt"),
+        *("rules of the paper that were not checked:", "  ada: no field like Term (and 2 more)"),
+    ]
+    (tmp_path / "ada").mkdir()
+    write_pages(tmp_path, grades, Grading(), agenda)
+    found = re.findall("whose is it|a doubt|<h2>Submissions|no field like", (tmp_path / "index.html").read_text())
+    assert found == ["whose is it", "a doubt", "<h2>Submissions", "no field like"]
+
+
+def test_remark_on_many_tests_names_some_of_them() -> None:
+    (remark,) = _remarks([TestGrade(f"Test{k}", 1, 1, 1.0, 1.0, [], warnings={"a leak": 1}) for k in range(12)])
+    assert remark.endswith(", Test8, Test9 and 2 more: a leak (in 12 trials that passed)")
+
+
+@pytest.fixture
+def out(tmp_path: Path) -> Path:
+    """The pages of a submission with a picture of a failure, and with a failing scenario of a hunt."""
+    failure = Failure("<b>expected one leader, got none", [1], "pytest", picture="pictures/x.html")
+    tests = [TestGrade("TestX2A", 0, 1, 0.0, 10.0, [failure])]
+    hunted = [HuntResult("2A", "lab", "Team A: no leader", "cfg.crash1(2)", "pytest --hunt 9x", 1.5)]
+    (tmp_path / "out/Team_A_5/pictures").mkdir(parents=True)
+    (tmp_path / "out/Team_A_5/pictures/x.html").write_text(page([]))
+    grade = Grade("Team_A_5", "Team A_5_assignsubmission_file", 5.0, 10.0, "Team A", tests=tests, hunted=hunted)
+    write_pages(tmp_path / "out", [grade], Grading(), Agenda(questions=["whose is it? " * 20]))
+    return tmp_path / "out"
+
+
+def test_feedback_page_explains_points_that_a_hunt_costs(out: Path) -> None:
+    for file, whose in (("Team_A_5/feedback.html", "Team A"), ("anonymous/submission-1.html", "submission-1")):
+        told = (out / file).read_text().partition("<h2>Hunt in part 2A</h2>")[2]
+        assert f"a hunt found: {whose}: no leader, which costs 1.5 points<" in told
+        assert "Repeat with: <code>pytest --hunt 9x</code>" in told
+        assert "<pre>cfg.crash1(2)</pre>" in told
+
+
+def test_log_for_students_omits_folders_of_the_grader(tmp_path: Path) -> None:
+    report = tmp_path / "ann/runs/0001/box/report"
+    (report / "logs").mkdir(parents=True)
+    (report / "logs/x.log").write_text(f"--- picture ---\n{report}/pictures/x.html")
+    failure = Failure("no leader", [1], "pytest", log="runs/0001/box/report/logs/x.log")
+    tests = [TestGrade("TestX2A", 0, 1, 0.0, 10.0, [failure])]
+    _keep_files(tmp_path / "ann", Grade("ann", "ann.py", 0.0, 10.0, tests=tests))
+    assert (tmp_path / "ann" / failure.log).read_text() == "--- picture ---\npictures/x.html"
+
+
+@pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
+def test_feedback_page_works_alone_and_class_page_on_a_phone(out: Path, tmp_path: Path) -> None:
+    alone = (out / "Team_A_5/feedback.html").rename(tmp_path / "alone.html")
+    with browser.Browser.start() as chromium:
+        feedback = chromium.open(alone, 390, says=False)
+        feedback.value("document.querySelector('details').open = true")
+        inside = "document.querySelector('iframe').contentDocument"
+        feedback.value(
+            f"new Promise((done) => {{ const wait = () => {inside}.querySelector('#test') ? done(1) : setTimeout(wait, 50); wait(); }})"
+        )
+        assert feedback.complaints == []
+        assert feedback.requests == [alone.as_uri()]
+        assert feedback.value("document.documentElement.scrollWidth <= 390")
+        index = chromium.open(out / "index.html", 390, says=False)
+        assert index.complaints == []
+        assert index.value("document.documentElement.scrollWidth <= 390")
+        assert index.value("compare('ann-9', 'ann-10') < 0 && compare('999', '1001') < 0")  # as the table is sorted

@@ -1,0 +1,159 @@
+"""Tests of grading on a cluster of Dask, with local processes, of which some are killed."""
+
+from __future__ import annotations
+
+import json
+import socket
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from conftest import REPOSITORY
+from labgrade.__main__ import main
+from labgrade.base.policy import Grading
+from labgrade.running import cluster
+from labgrade.running.block_runner import Runner
+from labgrade.running.launch import Processes
+from labgrade.store.trial_results import Block, Graded
+from labgrade.submissions.submission import Submission
+from labrun.trial_id import Key
+from support.course.grading import BAD, GOOD, HOSTILE, grades_of
+from support.course.sandboxed import needs_sandbox
+from tools.bench_cluster import Machines, hand_in, with_accidents
+
+pytestmark = needs_sandbox
+
+HOW = ["--sim", "--trials", "2", "--confirm", "0", "--seed", "1", "--give-up", "1"]
+ELECTIONS = "import pytest\npytestmark = pytest.mark.own\n" + "".join(
+    f"def TestWith{n}Servers2A(make_config):\n    with make_config({n}) as cfg:\n        cfg.checkOneLeader()\n"
+    for n in (2, 3, 4)
+)
+ODD = [
+    BAD,
+    HOSTILE["aborts"][0],
+    HOSTILE["exits"][0],
+    "import os, signal\ndef Make(*a):\n    os.kill(os.getppid(), signal.SIGKILL)\n    os.kill(os.getpid(), signal.SIGKILL)\n",
+]
+
+
+@pytest.fixture
+def machines(tmp_path: Path) -> Iterator[Machines]:
+    """A cluster with one worker process."""
+    with Machines(tmp_path, 1) as found:
+        yield found
+
+
+def records_of(folder: Path) -> list[dict[str, object]]:
+    found = []
+    for file in sorted(folder.glob("runs/*/box/report/records.jsonl")):
+        for line in file.read_bytes().splitlines():
+            record = json.loads(line)
+            del record["elapsed"], record["repeat"]  # the command has the path of the test's file on its machine
+            found.append(record)
+    return sorted(found, key=lambda r: (r["test"], r["trial"]))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
+    """bench_cluster.py does the same with two hundred submissions."""
+    for number, source in enumerate(ODD):
+        (tmp_path / f"odd{number}.py").write_text(source)
+    (tmp_path / "test_elections.py").write_text(ELECTIONS)
+    how = [*HOW, "--with", f"{tmp_path}/test_elections.py", "-m", "own"]
+    everybody = [*map(str, tmp_path.glob("odd*.py")), *hand_in(tmp_path / "in", 2)]
+    _, ending, _ = with_accidents(tmp_path, 2, everybody, 32, *how)
+    assert "the scheduler does not answer any more" in ending
+    assert "Nothing is lost: the same command goes on" in ending
+    out, undisturbed = tmp_path / "out", tmp_path / "undisturbed"
+    assert main(["grade", *everybody, *how, "--out", str(undisturbed), "-n", "2"]) == 0
+    assert (out / "grades.csv").read_bytes() == (undisturbed / "grades.csv").read_bytes()
+    for name in ("s000", "odd0", "odd1"):  # correct, broken, and one that ends its process
+        assert (out / name / "results.json").read_text() == (undisturbed / name / "results.json").read_text()
+        assert records_of(out / name) == records_of(undisturbed / name)
+
+
+@pytest.mark.slow
+def test_custom_tests_and_isolated_trials_run_on_a_cluster(
+    tmp_path: Path, machines: Machines, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    from support.course.grading import MINE
+
+    monkeypatch.setattr("labgrade.running.batch.collect", lambda grading: {"TestMine2A": "2A"})
+    (tmp_path / "test_mine.py").write_text(MINE)
+    (tmp_path / "ann.py").write_text(GOOD)
+    how = ["--with", f"{tmp_path}/test_mine.py", "--sim", "--trials", "1", "--confirm", "2", "--seed", "1"]
+    out = tmp_path / "out"
+    command = ["grade", f"{tmp_path}/ann.py", *how, "--out", str(out), "--cluster", str(machines.file)]
+    assert main(command) == 0
+    (test,) = grades_of(out)["ann"]["tests"]
+    assert (test["passed"], test["isolated_passed"], test["score"]) == (1, 2, 10)
+
+
+def test_missing_dask_is_reported_with_the_command_of_the_manual(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setitem(sys.modules, "distributed", None)
+    (tmp_path / "ann.py").write_text(GOOD)
+    assert main(["grade", f"{tmp_path}/ann.py", *HOW, "--out", f"{tmp_path}/out", "--cluster", "any"]) == 2
+    command = capsys.readouterr().err.strip().partition("In the folder of the lab, run: ")[2]
+    assert command.startswith("pip install ")
+    assert f"\n{command} " in (REPOSITORY / "docs/platforms.md").read_text()
+
+
+@pytest.mark.slow
+def test_worker_with_another_lab_version_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    import distributed  # not above: it takes long, also when these tests are deselected
+
+    (tmp_path / "ann.py").write_text(GOOD)
+    grading = Grading(mode="sim", sandbox="none", trusted=True)
+    runner = Runner(Processes(grading, tmp_path))
+    graded = Graded(Submission(tmp_path / "ann.py", "ann", solution="ann.py"), tmp_path)
+    block = Block(graded, "trials", [Key("TestReElection2A", 0)])
+    with distributed.LocalCluster(n_workers=1, processes=False, dashboard_address=None) as here:
+        engine = cluster.Cluster(here.scheduler_address, runner)
+        job = engine._job(block)
+        monkeypatch.setattr(cluster, "version", lambda: "another")
+        done = engine._executor.submit(cluster.run_block, job)
+        done.result()
+        monkeypatch.setattr(cluster, "version", lambda: "1.1.0+0123456789ab")
+        with pytest.raises(
+            cluster.GradingError, match=r"has lab another, and here it is 1\.1\.0\+0123456789ab: install"
+        ):
+            engine._store(block, done)
+        with pytest.raises(cluster.GradingError, match="a worker has another version of the lab"):
+            engine._store(block, engine._executor.submit(msgspec.msgpack.encode, {"answer": "of an older release"}))
+        engine.close()
+    assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.slow
+def test_worker_without_the_lab_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "ann.py").write_text(GOOD)
+    (tmp_path / "hidden").mkdir()
+    (tmp_path / "hidden/labgrade.py").write_text("raise ModuleNotFoundError(\"No module named 'labgrade'\")")
+    with Machines(tmp_path, 1, PYTHONPATH=str(tmp_path / "hidden")) as machines:
+        command = ["grade", f"{tmp_path}/ann.py", *HOW, "--out", f"{tmp_path}/out", "--cluster", str(machines.file)]
+        assert main(command) == 2
+    assert "a worker cannot import the lab (No module named 'labgrade'): install" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("address", "complaint"),
+    [("tcp://127.0.0.1:{port}", "no scheduler answers"), ("nosuch.json", "there is no such scheduler file")],
+)
+def test_missing_scheduler_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], address: str, complaint: str
+) -> None:
+    monkeypatch.setattr(cluster, "CONNECT_TIMEOUT", 1)
+    (tmp_path / "ann.py").write_text(GOOD)
+    with socket.socket() as silent:  # it has a port, and does not listen
+        silent.bind(("127.0.0.1", 0))
+        address = address.format(port=silent.getsockname()[1])
+        command = ["grade", f"{tmp_path}/ann.py", *HOW, "--out", f"{tmp_path}/out", "--cluster", address]
+        assert main(command) == 2
+    assert f"--cluster {address}: {complaint}" in capsys.readouterr().err

@@ -1,0 +1,139 @@
+"""In random courses with odd names, statuses and titles, each student gets the right score or a question, and never another score."""
+
+from __future__ import annotations
+
+import csv
+import random
+import re
+from pathlib import Path
+
+import pytest
+
+from labgrade.running import batch
+from support.course.random_course import PENALTY, TESTS, RandomCourse, Work, random_course
+from support.course.small_course import SmallCourse
+from support.course.small_course import course as course
+
+POINTS = ", ".join(f"{test} = {points}" for test, points in TESTS.items())
+POLICY = f'[tool.labgrade]\nmode = "sim"\ntrials = 1\nlate_penalty = {PENALTY}\npoints = {{{POINTS}}}\n'
+QUICK, ALL = 16, 80  # seeds
+
+
+@pytest.mark.parametrize("seed", [pytest.param(k, marks=[pytest.mark.slow] * (k >= QUICK)) for k in range(ALL)])
+def test_each_student_gets_the_right_score_or_a_question(
+    course: SmallCourse, monkeypatch: pytest.MonkeyPatch, seed: int
+) -> None:
+    monkeypatch.setattr(batch, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
+    rng = random.Random(seed)
+    truth = random_course(rng)
+    course.write("policy.toml", POLICY)
+    course.write("class.csv", truth.class_list(rng))
+    course.write("teams.csv", truth.groups_file())
+    for work in truth.works:
+        course.write(f"in/{work.file}", work.code)
+    if truth.platform == "gradescope":
+        course.write("in/submission_metadata.yml", truth.gradescopes_metadata())
+    files = "in/*" if truth.platform else "in/*/*"
+    needs_groups = truth.platform == "canvas" and truth.has_own_list and truth.has_groups
+    forgets_groups = needs_groups and rng.random() < 0.4 and not any(map(is_named_like_its_sender, truth.works))
+    groups = ["--groups", "teams.csv"]
+
+    printed = course.grade(
+        "--roster", "class.csv", *(groups if needs_groups and not forgets_groups else ()), files=files
+    )
+    assert_right_or_asked(truth, printed, course)
+    if truth.has_worksheet:
+        not_handed_in = [x.id for work in truth.works if work.status != "submitted" for x in work.people]
+        assert not uploaded(truth).keys() & not_handed_in
+    if forgets_groups:
+        printed = course.run("return", "out", *groups)
+        assert_right_or_asked(truth, printed, course)
+
+    answer_all(truth, printed, course, files)
+    if truth.has_worksheet:
+        before = [work.points for work in truth.works]
+        truth.let_a_week_pass(rng)
+        course.write("class.csv", truth.class_list(rng))
+        for work in (work for work, points in zip(truth.works, before, strict=True) if work.points != points):
+            course.write(f"in/{work.file}", work.code)
+        printed = course.grade("--roster", "class.csv")
+        assert_right_or_asked(truth, printed, course)
+        answer_all(truth, printed, course, files)
+    if truth.platform == "canvas":  # Canvas reads the first two numbers, and gives the page to the user's group
+        pages = [tuple(map(int, filter(str.isdigit, name.split("_"))))[:2] for name in course.feedback_zip()]
+        assert sorted(pages) == sorted((work.sender.number, work.upload) for work in truth.works)
+
+
+def answer_all(truth: RandomCourse, printed: str, course: SmallCourse, files: str) -> None:
+    """Answer the questions one by one. After the last one, each student has the right score."""
+    for _ in range(3 + 2 * len(truth.works)):
+        if not (command := answer(truth, printed, course)):
+            break
+        printed = course.grade(files=files) if command == ["grade"] else course.run(*command)
+        assert_right_or_asked(truth, printed, course)
+    assert uploaded(truth) == truth.scores(), printed
+
+
+def is_named_like_its_sender(work: Work) -> bool:
+    """Without the groups, nothing shows that such a file is a group's."""
+    return work.sender.name == "Ada Bos" and "Bos" in work.sender.group
+
+
+def uploaded(truth: RandomCourse) -> dict[str, float]:
+    """The scores by the students' IDs. An upload to Moodle has the identifiers, and perhaps no IDs."""
+    rows = list(csv.reader(Path("out/scores.csv").read_text().splitlines()))[1:]
+    if truth.has_worksheet:
+        ids = {f"{truth.language.participant}{x.number}": x.id for x in truth.people}
+        return {ids[row[0]]: float(row[-1]) for row in rows}
+    return {row[1]: float(row[-1]) for row in rows if row[1]}
+
+
+def section(printed: str, title: str) -> str:
+    return printed.partition(f"\n{title}:\n")[2].partition("\n\n")[0]
+
+
+def work_of(truth: RandomCourse, course: SmallCourse) -> dict[str, Work]:
+    """The work of each submission, by the submission's name."""
+    paths = {name: Path(g["path"]) for name, g in course.grades().items()}
+    return {
+        name: next(work for work in truth.works if Path("in", work.file).absolute().is_relative_to(path))
+        for name, path in paths.items()
+    }
+
+
+def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse) -> None:
+    right, scores = truth.scores(), uploaded(truth)
+    assert scores.items() <= right.items(), printed
+    asked, shared = section(printed, "questions"), section(printed, "scores from a partner or a group")
+    for name, work in work_of(truth, course).items():
+        for person in (x for x in work.people if x.id not in scores):
+            assert name in asked or truth.listed_name(person) in asked or "no submission has a score yet" in asked, (
+                printed
+            )
+        for partner in (x for x in work.people if x.name != work.sender.name and x.id in scores):
+            assert truth.listed_name(partner) in shared or truth.platform == "gradescope", printed  # it names all
+
+
+def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
+    """The command with which the staff, who know the truth, answer the first question that holds back a score."""
+    works = work_of(truth, course)
+    for question in section(printed, "questions").splitlines():
+        if "Run `grade` again" in question:
+            return ["grade"]
+        if found := re.search(r"known as '(\w+)'", question):
+            meanings = [found[1], "ID", "Score", "Group"] if found[1] == "Status" else [found[1]]
+            return ["return", "out", *(f"--column={truth.language.titles[x]}={x}" for x in meanings)]
+        if "has unknown statuses" in question:
+            return ["return", "out", *(f"--status={text}={x}" for x, text in truth.language.statuses.items())]
+        if found := re.search(r"([^\s,]+).* no score yet: the attempt was reopened", question):
+            return ["return", "out", "--late" if works[found[1]].late else "--on-time", found[1]]
+        if found := re.search(r"`(accept out \S+)`", question):
+            return found[1].split()
+        if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) USER` with ([^,]*)", question):
+            work = next(work for work in truth.works if work.file.endswith(found[1]))
+            number, start = str(work.sender.number), work.file.partition(f"_{work.upload}_")[0]
+            user = number if number in found[3].split() else start
+            return ["assign", "out", found[2], user if truth.platform else work.sender.id]
+        if found := re.search(r"(?:nobody gets the score of|has no student for) ([^\s,:]+).*`assign`", question):
+            return ["assign", "out", found[1], works[found[1]].sender.id]
+    return []

@@ -1,0 +1,101 @@
+"""Tests of the ready policies: each grades its part, fits into Gradescope's time, and can be named by its part."""
+
+from __future__ import annotations
+
+import json
+import re
+import zipfile
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from conftest import REPOSITORY
+from labgrade import __main__ as command_line
+from labgrade import autograder
+from labgrade.__main__ import main
+from labgrade.base import policy
+from labgrade.base.paths import READY_POLICIES
+from labgrade.base.policy import Grading
+from labgrade.base.selection import collect
+from labrun import TESTS
+from labrun.catalog import PARTS
+
+READY = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}
+
+
+def read_ready(part: str) -> Grading:
+    return policy.read(READY_POLICIES / f"{part}.toml")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", READY)
+def test_ready_policy_selects_all_required_tests_of_its_part_and_no_others(part: str) -> None:
+    sources = "".join((TESTS / PARTS[name].file).read_text() for name in READY[part])
+    defined = re.findall(r"^def (Test(?!Challenge)\w+)", sources, re.MULTILINE)
+    assert list(collect(read_ready(part))) == defined
+
+
+@pytest.mark.parametrize("part", READY)
+def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
+    page = (REPOSITORY / "docs/grading.md").read_text()
+    (row,) = re.findall(rf"^\| {part} \| (\d+) \| ([\d.]+) s \| (\d+) s \|$", page, re.MULTILINE)
+    trials, one_trial, total = map(float, row)
+    parts = " or ".join(READY[part])
+    assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
+    assert total == pytest.approx(trials * one_trial + 2, abs=1)
+    processors, speed = 0.5, 0.5
+    assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * speed
+
+
+def test_handout_with_a_ready_policy_ends_with_its_part(tmp_path: Path) -> None:
+    assert main(["handout", str(tmp_path), "--policy", "2B", "--without-harness-tests"]) == 0
+    assert sorted(file.name for file in (tmp_path / "tests").iterdir()) == ["test_2a.py", "test_2b.py"]
+    assert main(["handout", str(tmp_path), "--policy", "3A", "--update"]) == 0
+    assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_3a.py"
+    assert "Each test of part 3A has 1 trial in virtual time" in (tmp_path / "README.md").read_text()
+
+
+def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(tmp_path: Path) -> None:
+    assert main(["handout", str(tmp_path), "--policy", "Lab2", "--without-harness-tests"]) == 0
+    assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_2d.py"
+    readme = (tmp_path / "README.md").read_text()
+    assert "The tests of parts 2A to 2D are graded" in readme
+    assert "begin with part" not in readme
+
+
+@pytest.mark.parametrize(
+    ("options", "limits"),
+    [
+        ("", "a trial may take 60 s, and all its servers together 640 MB. The whole grading has 600 s"),
+        ("--seconds 1200 --memory 1536", "may take 120 s, and all its servers together 1408 MB. The whole grading has 1200 s"),
+        ("--without-gradescope", ""),
+    ],
+)  # fmt: skip
+def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, limits: str) -> None:
+    assert main(["handout", str(tmp_path), "--policy", "2D", "--without-harness-tests", *options.split()]) == 0
+    readme = (tmp_path / "README.md").read_text()
+    assert "A trial may take 300 s of processor time" in readme
+    assert limits in readme
+    assert ("Gradescope" in readme) == bool(limits)
+    assert "Each part builds on those before it, so begin with part 2A." in readme
+
+
+def test_autograder_contains_the_ready_policy(tmp_path: Path) -> None:
+    assert main(["gradescope", str(tmp_path / "autograder.zip"), "--policy", "2c"]) == 0
+    with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
+        assert Grading(**json.loads(whole.read("course/policy.json"))) == read_ready("2C")
+
+
+def test_file_with_the_name_of_a_part_takes_precedence_but_a_folder_does_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(command_line, "grade_class", grade_class := Mock())
+    Path("2B").write_text('[tool.labgrade]\nparts = "2A or 2B"\n')
+    Path("2D").mkdir()
+    Path("ada.py").write_text("def Make(peers, me, persister, applyCh): ...\n")
+    for name in ("2B", "2D"):
+        assert main(["grade", "ada.py", "--out", "grades", "--policy", name, "--trials", "3"]) == 0
+    gradings = [call.args[2] for call in grade_class.call_args_list]
+    assert [(g.parts, g.mode, g.trials) for g in gradings] == [("2A or 2B", "real", 3), ("2D", "sim", 3)]

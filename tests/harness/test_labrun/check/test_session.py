@@ -1,0 +1,264 @@
+"""Tests of `pytest --check` with real processes. Each run ends with a finding or Ctrl-C, long before its time is over."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY, Lab
+from labgrade.__main__ import main
+from labrun.check.checks import HUNT, RACE, TESTS, Part
+from labrun.check.jobs import Job, RunningJob
+from labrun.check.session import needed_parts
+from labrun.check.workers import Workers
+from labrun.trial_id import Key
+
+BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
+MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
+CHECK = "--check=900", "-n2"
+
+# With --seed 1, the test fails at its third trial.
+FAILS_RARELY = f"""{MARKED}
+def TestRare2A(make_config, request):
+    trial = request.node.callspec.params["make_config"] if hasattr(request.node, "callspec") else 0
+    with make_config(1) as cfg:
+        if request.config.getoption("seed") + trial == 3:
+            cfg.fail("only with one seed")
+        cfg.end()
+"""
+
+
+@pytest.mark.slow
+def test_failure_is_shown_with_a_command_that_repeats_it(lab: Lab) -> None:
+    result = lab.run("-m", "2A or 2B", f"--raft={BROKEN}/needs_all_votes.py", "--seed=1", *CHECK)
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result.stdout.fnmatch_lines(
+        [
+            "*= lab: trials and scenarios of * s =*",
+            "2A * (? failed) * FAILED",
+            "2B * not run",
+            "*- first finding: TestReElection2A in virtual time -*",
+            "expected one leader, got none*",
+        ]
+    )
+    assert result.outlines[-2:] == [
+        "Not done. Next, repeat the failure to see its full report:",
+        f"pytest -m 2A -k TestReElection2A --raft {BROKEN}/needs_all_votes.py --sim --paper --seed 1",
+    ]
+
+
+@pytest.mark.slow
+def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> None:
+    result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
+    result.stdout.fnmatch_lines(["only with one seed*", "Not done*", "pytest -m 2A -k TestRare2A * --seed 3"])
+    result = lab.run_quick(*CHECK, source=f"{FAILS_RARELY}# a change\n")  # its own seeds are random
+    result.stdout.fnmatch_lines(["2A * 1 (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [
+        ("(make_config):\n    os.abort()\n    make_config(1)", "the process ended while the test ran*"),
+        ("(make_config, missing):\n    make_config(1)", "fixture 'missing' not found"),
+    ],
+    ids=["crash", "fixture"],
+)
+def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) -> None:
+    result = lab.run_quick(*CHECK, source=f"{MARKED}def TestOdd2A{body}\n")
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result.stdout.fnmatch_lines(["*first finding: TestOdd2A*", message, "pytest -m 2A -k TestOdd2A *"])
+
+
+@pytest.fixture
+def workers(lab: Lab) -> Iterator[Workers]:
+    """Workers that run in the folder of `lab`, and keep their cache there."""
+    with closing(Workers()) as workers:
+        yield workers
+
+
+def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
+    running = RunningJob(job, workers, arguments, {})
+    while not running.has_ended():
+        time.sleep(0.01)
+    return running
+
+
+@pytest.mark.slow
+def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> None:
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
+    with closing(ended(job, workers)) as running:
+        (outcome,) = running.new_outcomes()
+        assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
+        assert all(tries.count for tries in outcome.coverage.values())
+        assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
+
+
+@pytest.mark.slow
+def test_job_that_cannot_start_says_why(workers: Workers) -> None:
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0)
+    with closing(ended(job, workers, "--raft=missing.py")) as running:
+        assert (running.new_outcomes(), running.early_end().crash) == ([], None)
+        assert "missing.py" in running.early_end().description
+
+
+@pytest.mark.slow
+def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert(workers: Workers) -> None:
+    body = "    make_config(1).end()\n    assert os.getpid() == 0\n"
+    Path("test_pid.py").write_text(f"{MARKED}def TestPid2A(make_config):\n{body}")
+    messages = []
+    for check in (TESTS, RACE):
+        job = Job(Part("2A", ("TestPid2A",)), check, (Key("TestPid2A", 1),), 1.0)
+        with closing(ended(job, workers, "test_pid.py")) as running:
+            messages += [outcome.record.message for outcome in running.new_outcomes()]
+    assert messages == [messages[0]] * 2
+    assert re.search(r"assert \d+ == 0", messages[0])
+
+
+@pytest.mark.slow
+def test_scenario_that_a_job_has_found_is_shrunk_by_the_next_hunt(lab: Lab, workers: Workers) -> None:
+    options = f"--raft={BROKEN}/forgets_vote.py", "-o", f"cache_dir={Path('cache').absolute()}"
+    with closing(ended(Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 1),), 900.0), workers, *options)) as running:
+        (outcome,) = running.new_outcomes()
+    assert (outcome.record.passed, "shrunk" in outcome.text) == (False, False)
+    lab.run("-m2A", "--hunt=1x", *options).stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
+
+
+# The trial says where it runs, and then waits for its end.
+WAITS = f"""{MARKED}
+import pathlib, tempfile, time
+import helpers
+
+@pytest.fixture
+def waiting(request):
+    if request.config.getoption("sim") and not request.config.getoption("inspect"):
+        pathlib.Path("new").write_text(f"{{os.getpid()}} {{tempfile.mkdtemp()}}")
+        os.replace("new", "job")
+        time.sleep(900)
+
+def TestWaits2A(make_config, waiting):
+    make_config(1).end()
+"""
+needs_signals = pytest.mark.skipif(sys.platform == "win32", reason="the test sends signals")
+
+
+@pytest.fixture
+def check(lab: Lab) -> Iterator[subprocess.Popen[str]]:
+    """A running check of WAITS."""
+    Path("test_waits.py").write_text(WAITS)
+    Path("helpers.py").touch()
+    shutil.copy(REPOSITORY / "raft/raft.py", "my.py")
+    command = [sys.executable, "-m", "pytest", "test_waits.py", "--raft=my.py", *CHECK]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
+        yield run
+        run.terminate()
+
+
+def waiting_job() -> tuple[int, Path]:
+    """Wait for the next trial of WAITS. Return its process, and a temporary folder that it has made."""
+    while not Path("job").exists():
+        time.sleep(0.02)
+    pid, _, folder = Path("job").read_text().partition(" ")
+    Path("job").unlink()
+    return int(pid), Path(folder)
+
+
+@pytest.mark.slow
+@needs_signals
+@pytest.mark.parametrize(("name", "shown"), [("SIGINT", "Ctrl-C"), ("SIGTERM", "SIGTERM"), ("SIGHUP", "SIGHUP")])
+def test_signal_shows_and_saves_the_results_and_leaves_nothing(check: subprocess.Popen, name: str, shown: str) -> None:
+    if signal.getsignal(getattr(signal, name)) is signal.SIG_IGN:
+        pytest.skip(f"this run ignores {name}, and so does the check")
+    pid, folder = waiting_job()
+    check.send_signal(getattr(signal, name))
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERRUPTED
+    assert f"until {shown}" in output
+    assert output.endswith("checks:\npytest test_waits.py --raft my.py --check\n")
+    assert not folder.parent.exists()
+    assert list(Path(".pytest_cache/v/lab/check").iterdir())
+    with pytest.raises(ProcessLookupError):
+        os.kill(pid, 0)
+
+
+@pytest.mark.slow
+@needs_signals
+def test_killed_job_is_started_again_and_then_reported(check: subprocess.Popen) -> None:
+    for _ in range(2):
+        os.kill(waiting_job()[0], signal.SIGKILL)
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERNAL_ERROR
+    assert "could not run 2A, tests: its process got SIGKILL" in output
+    assert "FAILED" not in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", ["my.py", "helpers.py"])
+def test_edit_stops_the_check(check: subprocess.Popen, file: str) -> None:
+    waiting_job()
+    Path(file).write_text("def half_typed(")
+    output = check.communicate()[0]
+    assert check.returncode == pytest.ExitCode.INTERRUPTED
+    assert f"{file} changed during the check" in output
+    assert "FAILED" not in output
+
+
+@pytest.mark.slow
+def test_failure_that_needs_real_threads_is_found(lab: Lab) -> None:
+    source = f"""{MARKED}
+def TestReal2A(make_config, request):
+    make_config(1).end()
+    if not (request.config.getoption("sim") or request.config.getoption("race")):
+        raise ValueError("only here")
+"""
+    result = lab.run_quick(*CHECK, source=source)
+    result.stdout.fnmatch_lines(["*first finding: TestReal2A on real threads*", "ValueError: only here*"])
+
+
+@pytest.mark.slow
+def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path) -> None:
+    (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestInitialElection2A = 25}\n')
+    tree = tmp_path / "lab"
+    assert main(["handout", str(tree), "--policy", str(tmp_path / "policy.toml"), "--without-harness-tests"]) == 0
+    assert main(["handout", str(tree), "--update"]) == 0  # it keeps the policy
+    source = (REPOSITORY / "raft/raft.py").read_text()
+    (tree / "raft/base.py").write_text(source)
+    (tree / "raft/raft.py").write_text((BROKEN / "needs_all_votes.py").read_text().replace("raft.raft", "raft.base"))
+    environment = {"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}
+    command = [sys.executable, "-m", "pytest", *CHECK, "--seed=1"]
+    output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout
+    assert "estimate: 25 of 45 points" in output
+    assert "\n2B " not in output
+
+
+@pytest.mark.parametrize(("graded", "needed"), [("2D", "2A 2B 2C 2D"), ("2A 2C", "2A 2B 2C"), ("2A", "2A"), ("", "")])
+def test_next_steps_lead_through_all_parts_up_to_the_last_graded_one(graded: str, needed: str) -> None:
+    assert needed_parts(["2A", "2B", "2C", "2D"], graded.split()) == needed.split()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--check --trials=5", "--check chooses its own runs: remove --trials"),
+        ("--check --seed=failed", "--check already repeats what failed*"),
+        ("--check=5x", "--check takes a number of seconds*"),
+    ],
+)
+def test_wrong_command_line_is_refused(lab: Lab, options: str, message: str) -> None:
+    lab.run(*options.split()).stderr.fnmatch_lines([f"ERROR: {message}"])
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_passing_run_of_an_own_raft_mentions_check(lab: Lab, is_own: bool) -> None:
+    own = ["--raft", lab.variant("    pass", "mine.py").name] * is_own
+    said = [line for line in lab.run_quick("-m", "2A", "--sim", *own).outlines if "--check" in line]
+    assert said == ["Am I done? Run: pytest -m 2A --raft mine.py --check"] * is_own

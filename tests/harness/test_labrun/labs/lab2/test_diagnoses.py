@@ -1,0 +1,674 @@
+"""Tests of likely causes: each one has a Raft that triggers it, and none contradicts what happened in the trial."""
+
+from __future__ import annotations
+
+import json
+import re
+import threading
+from collections.abc import Iterable
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY, VARIANT, Lab
+from labrpc.harness.failures import FailureKind
+from labrun.labs.lab2.diagnoses import DETECTORS
+from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
+from labrun.labs.lab2.diagnoses.elections import no_votes_granted, voters_never_stand
+from labrun.labs.lab2.diagnoses.replication import (
+    backs_up_in_small_steps,
+    everything_refused,
+    lost_call_taken_for_refusal,
+    majority_not_committed,
+    next_index_below_1,
+)
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.watchers.standstills import is_standstill
+from labwatch.detectors.pitfalls import late_binding
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.finding import WRONG_STEP, Finding
+from labwatch.findings.present import present
+from labwatch.source import Source
+from labwatch.source.lines import Complaint, Line
+from raft.api import ApplyMsg
+from raft.raft import AppendEntriesReply, LogEntry, RequestVoteArgs, RequestVoteReply
+from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
+from support.observed_trial import observe_trial
+from support.paths import SOLUTIONS
+from tools.check_causes import Diagnosed, diagnose, read, verdict
+
+
+def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
+    """Return the first failure of a solution in virtual time, with its likely causes."""
+    found = (diagnose(raft, test, seed, if_passed=False) for seed in range(seeds))
+    return next(trial for trial in found if trial.message)
+
+
+def likely(evidence: Evidence) -> tuple[str, ...]:
+    return present(TrialIndex(evidence), DETECTORS).causes
+
+
+STYLES = SOLUTIONS / "styles"
+
+
+@pytest.fixture(autouse=True)
+def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
+
+
+SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "test", "said"),
+    [
+        (
+            "            self.commitIndex = majority\n",
+            "",
+            "TestUnreliableAgree2C",
+            r"^server \d, leader of term 1, and servers \d and \d had entry 1 by",  # the servers of the majority
+        ),
+        (
+            SAVED,
+            SAVED.partition("\n")[2],
+            "TestPersist12C",
+            r"Make does not reach myraft\.py:\d+, which reads the saved state, because no line calls .* readPersist",
+        ),
+        (
+            SAVED,
+            '        """The ticker will send Raft.RequestVote."""\n',
+            "TestInitialElection2A",
+            r"the Call at myraft\.py:[23]\d\d is not reached",  # not the line of the docstring
+        ),
+    ],
+    ids=["how many said yes", "what is not reached", "a docstring is no Call"],
+)
+def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
+    shipped = (REPOSITORY / "raft/raft.py").read_text()
+    assert shipped.count(old) == 1
+    raft = tmp_path / "myraft.py"
+    raft.write_text(shipped.replace(old, new))
+    found = diagnose_first_failure(raft, test, seeds=12)
+    assert any(re.search(said, cause) for cause in found.causes), found
+
+
+# --- check_causes, and student mistakes -------------------------------------------------------------------------------
+
+
+def test_path_of_a_diagnosed_raft_may_be_relative(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    pass\n"))
+    monkeypatch.chdir(tmp_path)
+    assert diagnose(read(Path("myraft.py")).path, "TestInitialElection2A", seed=0) == Diagnosed("", ())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("test", ["TestManyElections2A", "TestFailAgree2B", "TestRejoin2B", "TestPersist12C"])
+def test_delayed_heartbeats_are_not_diagnosed_as_wrong_timeouts(test: str) -> None:
+    """While all workers of its pool wait, a leader sends heartbeats as rarely as with wrong timeouts."""
+    raft = read(SOLUTIONS / "student_mistakes/has_too_few_workers.py")
+    for seed in range(6):
+        trial = diagnose(raft.path, test, seed)
+        assert verdict(raft, trial) != "wrong", trial
+
+
+def test_replies_without_term_give_a_hint() -> None:
+    raft = SOLUTIONS / "student_mistakes/replies_without_a_term.py"
+    trials = (observe_trial(raft, "TestReElection2A", seed) for seed in range(4))
+    assert any(hint.startswith("no term in replies") for trial in trials for hint in trial.monitor.hints)
+
+
+# --- mistakes that no file of the gallery contains -----------------------------------------------------------------
+
+VARIANTS = {
+    "no ticker": ("    def ticker(self):\n        pass\n", "TestInitialElection2A", r"no server ever sent RequestVote in \d"),
+    "the same timeouts": (
+        "    def resetElectionTimer(self):\n        self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2\n",
+        "TestManyElections2A",
+        r"two or more servers asked for votes, and none of them won|asked for votes within 3 ms",
+    ),
+    "no applier": ("    def applier(self):\n        pass\n", "TestBasicAgree2B", r"no server put anything on applyCh, though LeaderCommit was 1"),
+    "forgets CommandValid": (
+        "    def applier(self):\n        while not self.commitIndex:\n            time.sleep(0.01)\n"
+        "        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))\n",
+        "TestBasicAgree2B",
+        r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see applier \(myraft.py:12\)$",
+    ),
+    "a pool keeps an exception": (
+        "    def ticker(self):\n        from concurrent.futures import ThreadPoolExecutor\n"
+        "        ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))\n",
+        "TestInitialElection2A",
+        r"the Call at myraft.py:11 reached\? Does the pool hide an exception",
+    ),
+    "never commits": ("    def advanceCommitIndex(self):\n        pass\n", "TestBasicAgree2B", r"a majority, but LeaderCommit was still 0"),
+    "saves nothing": ("    def persist(self, *rest):\n        pass\n", "TestPersist12C", r"no server has ever saved anything"),
+    "saves no entries": (
+        "    def persist(self, *rest):\n        if (self.currentTerm, self.votedFor) != getattr(self, 'kept', None):\n"
+        "            self.kept = self.currentTerm, self.votedFor\n            super().persist(*rest)\n",
+        "TestPersist12C",
+        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, and its crash",
+    ),
+    "saves the entries before the last change": (
+        "    def persist(self, *rest):\n        now = list(self.log), self.encodedLog[:]\n"
+        "        self.log, self.encodedLog = getattr(self, 'older', now)\n        super().persist(*rest)\n"
+        "        self.log, self.encodedLog = self.older = now\n        self.older = list(now[0]), now[1][:]\n",
+        "TestPersist12C",
+        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
+    ),
+    "votes for newer logs only": (
+        "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
+        "TestInitialElection2A",
+        r"although all logs were still empty: does a server grant",
+    ),
+    "GetState says too little": ("    def GetState(self):\n        return self.currentTerm\n", "TestInitialElection2A", r"GetState \(myraft.py:\d+\) of server 0 did not return"),
+    "acquire and release": (
+        "    def askForVote(self, peer, args):\n        reply = RequestVoteReply()\n        self.mu.acquire()\n"
+        "        try:\n            self.peers[peer].Call('Raft.RequestVote', args, reply)\n        finally:\n            self.mu.release()\n",
+        "TestInitialElection2A",
+        r"myraft.py:\d+, in Raft.askForVote, while it holds mu of server \d",
+    ),
+    "reads an empty state": (
+        "    def readPersist(self):\n        labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)\n",
+        "TestPersist12C",
+        r"^myraft.py:10 decodes saved data at the first start of a server, when the saved state and the snapshot are empty",
+    ),
+    "adds entries twice": (
+        "    def AppendEntries(self, args, reply):\n        known = args.Entries and args.PrevLogIndex < self.lastIndex()\n"
+        "        super().AppendEntries(args, reply)\n        if known:\n            self.setFrom(self.lastIndex() + 1, args.Entries)\n"
+        "    def Start(self, command):\n        answer = super().Start(command)\n        with self.mu:\n"
+        "            answer[2] and self.broadcast()\n        return answer\n",
+        "TestRPCBytes2B",
+        r"got entries up to index \d+, and its log grew .*: does AppendEntries skip the entries that the log already has\? See setFrom .* and AppendEntries \(myraft.py:13\)$",
+    ),
+    "Start on a follower": (
+        "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
+        "TestFailAgree2B",
+        r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
+    ),
+    "sends no entries": (
+        "    def entriesFrom(self, index):\n        return []\n",
+        "TestBasicAgree2B",
+        r"with index 1, and remained leader, but no AppendEntries ever contained an entry",
+    ),
+    "commits more than a message compares": (
+        "    def entriesSender(self, peer):\n        log, self.probes = self.log, not getattr(self, 'probes', False)\n"
+        "        if self.probes:\n            self.log = log[: self.nextIndex[peer] - self.lastIncludedIndex]\n"
+        "        send, self.log = super().entriesSender(peer), log\n        return send\n"
+        "    def AppendEntries(self, args, reply):\n        super().AppendEntries(args, reply)\n        with self.mu:\n"
+        "            if reply.Success:\n                self.commitIndex = max(self.commitIndex, min(args.LeaderCommit, self.lastIndex()))\n"
+        "                self.applying.notify()\n",
+        "TestRejoin2B",
+        r"commit no further than the last entry that a message compares or brings\?",
+    ),
+}  # fmt: skip
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
+    body, test, said = VARIANTS[variant]
+    raft = tmp_path / "myraft.py"
+    raft.write_text(VARIANT.format(top="", body=body))
+    found = diagnose_first_failure(raft, test)
+    assert any(re.search(said, cause) for cause in found.causes), found
+
+
+@pytest.mark.parametrize(
+    "test",
+    [
+        "TestReElection2A",
+        "TestUnreliableAgree2C",
+        pytest.param("TestBackup2B", marks=pytest.mark.slow),
+        pytest.param("TestSnapshotInstallCrash2D", marks=pytest.mark.slow),
+    ],
+)
+@pytest.mark.parametrize(
+    "raft", [REPOSITORY / "raft/raft.py", *sorted(STYLES.glob("*.py"))], ids=lambda raft: raft.stem
+)
+def test_correct_raft_gets_no_diagnosis(raft: Path, test: str) -> None:
+    """Diagnoses are printed only after a failure, so a statement that is also true of passing trials would mislead."""
+    assert diagnose(raft, test, seed=1) == Diagnosed("")
+
+
+ANSWERS = "    def RequestVote(self, args, reply):\n        with self.mu:\n"
+HEARS = "            self.resetElectionTimer()\n            prev = args.PrevLogIndex\n"
+
+UNUSUAL = {
+    "another name for PrevLogIndex": ({"PrevLogIndex": "After"}, "TestUnreliableAgree2C"),
+    "one entry in a message, in fields of its own": (
+        {
+            "    Entries: list[LogEntry] = field(default_factory=list)\n": "    EntryTerm: int = 0\n    Value: Any = None\n",
+            "    LeaderCommit: int = 0\n": "    LeaderCommit: int = 0\n\n    @property\n    def Entries(self):\n"
+            "        return [LogEntry(self.EntryTerm, self.Value)] if self.EntryTerm else []\n",
+            "self.log[prev].Term, entries, ": "self.log[prev].Term, *([entries[0].Term, entries[0].Command] if entries else [0, None]), ",
+        },
+        "TestFailAgree2B",
+    ),
+    "ignores candidates while it hears from a leader": (
+        {
+            HEARS: f"            self.heard = time.monotonic()\n{HEARS}",
+            ANSWERS: f"{ANSWERS}            if self.state == 'leader' or time.monotonic() < getattr(self, 'heard', 0) + 0.35:\n"
+            "                reply.Term = self.currentTerm\n                return\n",
+        },
+        "TestManyElections2A",
+    ),
+    "a long time limit for a wait": (
+        {"    def Kill(self):\n": "    def waitForWork(self):\n        self.work.wait(10)\n\n    def Kill(self):\n"},
+        "TestManyElections2A",
+    ),
+}  # fmt: skip
+"""Changes of the plainest Raft that leave it correct, and a test in which an observation could mislead."""
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("style", UNUSUAL)
+def test_correct_raft_in_an_unusual_style_gets_no_diagnosis(tmp_path: Path, style: str) -> None:
+    changes, test = UNUSUAL[style]
+    source = (SOLUTIONS / "broken/_plain.py").read_text()
+    for old, new in changes.items():
+        assert old in source
+        source = source.replace(old, new)
+    raft = tmp_path / "myraft.py"
+    raft.write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    found = diagnose(raft, test, seed=1)
+    assert not found.message
+    assert all(cause.startswith("unknown, because messages differ from Figure 2") for cause in found.causes), found
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_returned_reply_is_found_despite_an_additional_field(tmp_path: Path) -> None:
+    source = (SOLUTIONS / "broken/_plain.py").read_text()
+    source = source.replace("    LastLogTerm: int = 0\n", "    LastLogTerm: int = 0\n    Sender: int = 0\n")
+    returns = """
+
+class Raft(Raft):
+    def RequestVote(self, args, reply):
+        mine = RequestVoteReply()
+        super().RequestVote(args, mine)
+        return mine
+
+
+def Make(*args):
+    return make(Raft, *args)
+"""
+    raft = tmp_path / "myraft.py"
+    raft.write_text(source + returns)
+    [cause] = diagnose_first_failure(raft, "TestInitialElection2A").causes
+    assert re.match(r"RequestVote returns a value at myraft.py:\d+, which the caller never sees", cause)
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_cause_is_not_unknown_if_one_was_found(tmp_path: Path) -> None:
+    source = (SOLUTIONS / "broken/_plain.py").read_text().replace("LastLogIndex", "Newest")
+    counts_from_0 = """
+
+class Raft(Raft):
+    def Start(self, command):
+        index, term, leads = super().Start(command)
+        return index - 1, term, leads
+
+
+def Make(*args):
+    return make(Raft, *args)
+"""
+    raft = tmp_path / "myraft.py"
+    raft.write_text(source + counts_from_0)
+    [cause] = diagnose_first_failure(raft, "TestBasicAgree2B").causes
+    assert "returned index 0" in cause
+
+
+def test_different_messages_to_one_peer_are_no_late_binding(tmp_path: Path) -> None:
+    """A thread for each peer sends one after another, and the thread of server 2 still waits for an older Call."""
+    harmless = tmp_path / "harmless.py"
+    harmless.write_text(
+        "def f(terms, log):\n    for term in terms:\n        min(log, key=lambda entry: entry.Term - term)\n"
+    )
+    trial = FakeTrial()
+    for entries in ("", "1a"):
+        trial.send(0, 1, appending(0, 1, entries=entries), PlainReply)
+    assert not list(late_binding(TrialIndex(Evidence(trial.journal, Source([harmless])))))
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_log_may_keep_some_entries_that_a_snapshot_covers(tmp_path: Path) -> None:
+    """They spare a slow follower the snapshot."""
+    raft = tmp_path / "myraft.py"
+    body = (
+        "    def Snapshot(self, index, snapshot):\n        if index > 60:\n"
+        "            super().Snapshot(index - 60, snapshot)\n"
+    )
+    raft.write_text(VARIANT.format(top="", body=body))
+    assert diagnose(raft, "TestSnapshotBasic2D", seed=1) == Diagnosed("", ())
+
+
+COUNTS_FROM_SNAPSHOT = """
+@dataclass
+class FromSnapshot(AppendEntriesArgs):
+    Base: int = 0  # the end of the leader's snapshot, from which the indices count
+
+class End:
+    def __init__(self, end, rf):
+        self.end, self.rf = end, rf
+
+    def Call(self, method, args, reply):
+        if method == "Raft.AppendEntries":
+            base = min(self.rf.lastIncludedIndex, args.PrevLogIndex)
+            args = FromSnapshot(**vars(args), Base=base)
+            args.PrevLogIndex -= base
+            args.LeaderCommit -= base
+        return self.end.Call(method, args, reply)
+"""
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("test", ["TestSnapshotBasic2D", "TestSnapshotInstallUnCrash2D"])
+def test_indices_in_messages_may_count_from_the_snapshot(tmp_path: Path, test: str) -> None:
+    raft = tmp_path / "myraft.py"
+    body = """
+    def __init__(self, peers, *rest):
+        super().__init__([End(peer, self) for peer in peers], *rest)
+
+    def AppendEntries(self, args, reply):
+        args.PrevLogIndex += args.Base
+        args.LeaderCommit += args.Base
+        super().AppendEntries(args, reply)
+"""
+    raft.write_text(VARIANT.format(top=COUNTS_FROM_SNAPSHOT, body=body))
+    assert diagnose(raft, test, seed=1) == Diagnosed("", ())
+
+
+@pytest.mark.parametrize("sign", ["saved", "made"])
+@pytest.mark.parametrize(
+    ("before", "after", "entries"),
+    [((1, 2), 3, [(1, 1, "a")]), ((0, 0), 1, [])],
+    ids=["a counter", "the end of the snapshot"],
+)
+def test_only_an_additional_number_that_changes_with_snapshots_hides_entries(
+    before: tuple[int, int], after: int, entries: list[tuple[int, int, str]], sign: str
+) -> None:
+    trial = FakeTrial()
+    args = AppendEntriesAfterSnapshot(1, Entries=[LogEntry(1, "a")])
+    for args.Base in before:
+        trial.send(0, 1, args, PlainReply, "AppendEntries")
+    if sign == "saved":
+        trial.journal.saved(0, 1, b"state", b"snapshot")  # in lab 3, the journal has no other sign of a snapshot
+    else:
+        trial.journal.made_snapshot(0, 1, 1, b"snapshot")  # the Raft may send its next messages before it saves
+    args.Base = after
+    last = trial.send(0, 1, args, PlainReply, "AppendEntries")
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    assert list(index.entries(index.calls[last.number])) == entries
+
+
+def test_entry_that_does_not_follow_the_snapshot_on_apply_channel() -> None:
+    trial = FakeTrial()
+    trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
+    trial.apply(1, 12, "a")
+    (said,) = applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]))))
+    assert said.observation.endswith("server 1 put index 12 on applyCh after index 10")
+
+
+@pytest.mark.parametrize(("failure", "count"), [("wrong result", 1), ("no progress", 0)])
+def test_entry_after_a_newer_snapshot_counts_if_the_service_has_rejected_it(failure: FailureKind, count: int) -> None:
+    trial = FakeTrial()
+    trial.apply(1, 1, "a")
+    trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
+    trial.apply(1, 2, "b")
+    said = list(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]), failure=failure))))
+    assert ["put index 2 on applyCh, after a snapshot up to index 10" in cause.observation for cause in said] == [
+        True
+    ] * count
+
+
+def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
+    trial = FakeTrial()
+    for index in (10, 20):
+        trial.journal.made_snapshot(1, 1, index, b"s" * index)
+        trial.journal.saved(1, 1, b"state", b"s" * index)
+        if index == 10:
+            trial.journal.crashed(1)
+    trial.journal.started(1, 2, [])
+    trial.journal.applied(1, 2, ApplyMsg(True, "a", 11))
+    assert not any(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([])))))
+
+
+def test_leader_that_sends_ahead_of_replies_may_go_back_after_a_loss() -> None:
+    trial = FakeTrial()
+    trial.append(0, 1, 1, entries="1a")
+    for _ in range(6):
+        lost = [trial.send(0, 1, appending(0, 1, prev=prev, entries="1b"), PlainReply) for prev in (1, 2)]
+        for request in lost:
+            trial.journal.lost(request, "disabled")
+    assert not list(lost_call_taken_for_refusal(TrialIndex(Evidence(trial.journal, Source([])))))
+
+
+@pytest.mark.parametrize("how", ["", "votes", "asks for votes"])
+def test_refusals_of_an_old_leader_say_nothing_about_the_log(how: str) -> None:
+    """Each refusal repeats the request's term, though server 1 is in a newer one."""
+    trial = FakeTrial()
+    if how:
+        trial.vote(*((2, 1) if how == "votes" else (1, 2)), 3)
+    for previous in range(12, -1, -1):
+        for _ in range(5 if previous == 0 else 1):
+            trial.call(0, 1, appending(0, 1, previous), PlainReply(1, False), saves=False)
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    assert len(list(backs_up_in_small_steps(index))) == (not how)
+    assert len(list(everything_refused(index))) == (not how)
+
+
+def refusing(previous: Iterable[int], errors: Iterable[str] = (), source: Iterable[Path] = ()) -> TrialIndex:
+    """Return a trial in which a follower accepts a heartbeat, and then refuses each of these PrevLogIndex."""
+    trial = FakeTrial()
+    trial.append(0, 1, 1)
+    for index in previous:
+        trial.call(0, 1, appending(0, 1, index), PlainReply(1, False), saves=False)
+    for error in errors:
+        trial.journal.died(0, "replicator", error, "")
+    return TrialIndex(Evidence(trial.journal, Source(source)))
+
+
+@pytest.mark.parametrize(
+    ("previous", "is_slow"),
+    [
+        (range(100, 80, -2), True),
+        (range(100, 0, -10), True),
+        ([100, 98, 94, 92, 90, 84, 82, 80, 76, 74], True),  # several Calls are under way
+        ([2000 - 2**k for k in range(10)], False),
+        (range(100, 82, -2), False),
+    ],
+)
+def test_any_small_step_back_is_too_slow(previous: Iterable[int], is_slow: bool) -> None:
+    assert any(backs_up_in_small_steps(refusing(previous))) is is_slow
+
+
+@pytest.mark.parametrize("is_ignored", [True, False])
+def test_unequal_small_steps_are_too_slow_if_all_refusals_give_the_same_hint(is_ignored: bool) -> None:
+    trial = FakeTrial()
+    for index in (100, 98, 94, 92, 90, 84, 82, 80, 76, 74):
+        hint = AppendEntriesReply(1, False, XLen=7 if is_ignored else index)
+        trial.call(0, 1, appending(0, 1, index), hint, saves=False)
+    found = backs_up_in_small_steps(TrialIndex(Evidence(trial.journal, Source([]))))
+    assert any("all these refusals were equal" in finding.observation for finding in found) is is_ignored
+
+
+def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
+    (said,) = next_index_below_1(refusing([6, -4]))
+    assert said.observation.startswith("server 0 sent server 1 PrevLogIndex -4 at ")
+    assert not any(next_index_below_1(refusing([6, 0])))
+
+
+@pytest.mark.parametrize(
+    ("bound", "previous", "found"), [("", 6, True), ("", 16, False), ("    self.nextIndex[i] = 1\n", 6, False)]
+)
+def test_index_error_after_a_step_back_names_the_line(tmp_path: Path, bound: str, previous: int, found: bool) -> None:
+    (tmp_path / "a.py").write_text(
+        f"def AppendEntries(self, i):\n    self.nextIndex[i] -= 10\n{bound}    self.nextIndex = []\n"
+    )
+    said = list(next_index_below_1(refusing([previous], ["IndexError: list index"], [tmp_path / "a.py"])))
+    assert ["a.py:2 subtracts 10 from nextIndex" in text.observation for text in said] == [True] * found
+
+
+@pytest.mark.parametrize("is_behind", [True, False])
+def test_question_about_request_vote_needs_a_wrong_refusal(is_behind: bool) -> None:
+    """Servers 1 and 2 have an entry, refuse server 0 again and again, and never ask for votes."""
+    trial = FakeTrial()
+    for server in range(3):
+        trial.journal.connected(server, True)
+    trial.append(1, 2, 1, entries="1a")
+    for term in range(2, 60):
+        last = 0 if is_behind else 1
+        for voter in (1, 2):
+            trial.call(0, voter, RequestVoteArgs(term, 0, last, last), RequestVoteReply(term, False))
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    assert any(no_votes_granted(index)) is not is_behind
+    assert [said.observation[:51] for said in voters_never_stand(index)] == [
+        "servers 1 and 2 refused candidates with older logs,"
+    ] * is_behind
+
+
+def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
+    evidence = refusing([1]).evidence
+    evidence.complaints = [
+        Complaint("used", cls, "Term", Line("a.py", 1)) for cls in ("RequestVoteReply", "PlainReply")
+    ]
+    events = evidence.journal.events[-2:]
+    evidence.of_rules = [
+        Finding("LeaderCommit 7", family=WRONG_STEP, certainty="proved", events=events, variables=["commit"])
+    ]
+    reused, rule = likely(evidence)
+    assert "PlainReply.Term already held a value" in reused
+    assert rule.startswith("the paper forbids this")
+
+
+@pytest.mark.parametrize("is_reordered", [False, True])
+def test_leader_may_ignore_replies_that_the_network_reorders(is_reordered: bool) -> None:
+    trial = FakeTrial()
+    trial.journal.took(0, 1, "a", (1, 1, True))
+    for _ in range(40):
+        trial.append(0, 1, 1, entries="1a")
+    index = TrialIndex(Evidence(trial.journal, Source([])))
+    index.replies_are_reordered = is_reordered
+    assert any(majority_not_committed(index)) is not is_reordered
+
+
+def test_minority_of_a_partition_is_not_connected() -> None:
+    trial = FakeTrial()
+    trial.journal.partitioned([0, 2], [1])
+    for server in range(3):
+        trial.journal.connected(server, True)
+    servers = TrialIndex(Evidence(trial.journal, Source([]))).servers
+    assert [servers[server].was_connected(1.0, 2.0) for server in range(3)] == [True, False, True]
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_manually_released_lock_is_not_reported_as_held(tmp_path: Path) -> None:
+    raft = tmp_path / "myraft.py"
+    body = (
+        "    def askForVote(self, peer, args):\n        with self.mu:\n            self.mu.release()\n"
+        "            self.peers[peer].Call('Raft.RequestVote', args, RequestVoteReply())\n            self.mu.acquire()\n"
+    )
+    raft.write_text(VARIANT.format(top="", body=body))
+    assert not any("holds" in cause for cause in diagnose_first_failure(raft, "TestInitialElection2A").causes)
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_diagnosis_ignores_files_that_are_not_imported(tmp_path: Path) -> None:
+    (tmp_path / "other.py").write_text("def f(persister):\n    return persister.ReadRaftState()\n")
+    raft = tmp_path / "myraft.py"
+    source = (SOLUTIONS / "broken/_plain.py").read_text()
+    assert "persister.ReadRaftState()" in source
+    source = source.replace("persister.ReadRaftState()", "b''")
+    raft.write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    assert any(
+        "does Make call ReadRaftState" in cause for cause in diagnose_first_failure(raft, "TestPersist12C").causes
+    )
+
+
+def test_source_skips_files_with_syntax_errors(tmp_path: Path) -> None:
+    (tmp_path / "a.py").write_bytes(b"def f(:\0")
+    (tmp_path / "b.py").write_text("def Start(self):\n    self.mu.x = self.y\n")
+    source = Source([tmp_path / "a.py", tmp_path / "b.py", tmp_path / "none.py"])
+    assert str(source.head("Start")) == "b.py:1"
+    assert [line.function for line in (*source.sets("x"), *source.reads("y"))] == ["Start", "Start"]
+    assert source.head("GetState") is None
+
+
+# --- output and records --------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "how", [("--sim",), ("--sim", "--trials", "2"), pytest.param((), marks=pytest.mark.slow)], ids=" ".join
+)
+def test_likely_causes_are_printed_and_recorded(lab: Lab, how: tuple[str, ...]) -> None:
+    lab.variant("    def ticker(self):\n        pass\n")
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how, "--report", "out")
+    said = "no server ever sent RequestVote in *"
+    result.stdout.fnmatch_lines(["*- likely causes -*", said])
+    if "--trials" not in how:
+        result.stdout.fnmatch_lines(
+            ["--- FAIL: TestInitialElection2A*", "*expected one leader*", f"    likely cause: {said}"]
+        )
+    records = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
+    assert all(record["causes"][0].startswith("no server ever sent RequestVote") for record in records)
+
+
+def test_passed_trial_has_no_likely_causes(lab: Lab) -> None:
+    lab.run("-m", "2A", "-k", "Initial", "--sim", "--report", "out").assert_outcomes(passed=1)
+    (record,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
+    assert record["causes"] == []
+
+
+def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
+    raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
+    arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")
+    warning = "warning: term changed even though there were no failures"
+    lab.run(*arguments).stdout.fnmatch_lines(
+        [warning, "*likely cause: server ? led term 1 until *, and started an election at *"]
+    )
+    lab.run(*arguments, "--trials", "3").stdout.fnmatch_lines([f"{warning}: 3 of 3 trials of TestInitialElection2A, *"])
+
+
+# --- a busy machine ----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("duration", "computed", "is_machine"),
+    [(0.021, 0.0, False), (0.708, 0.0, True), (0.105, 0.006, True), (1.2, 1.18, False), (0.3, 0.55, False)],
+    ids=["nothing", "stopped", "other programs", "computes", "computes in two threads"],
+)
+def test_standstill_is_the_fault_of_the_machine_only(duration: float, computed: float, is_machine: bool) -> None:
+    """The numbers are measured: each is what a thread saw that slept for 20 ms while this happened."""
+    assert is_standstill(duration, computed) is is_machine
+
+
+def test_one_standstill_hides_what_looks_like_a_server_that_does_not_react() -> None:
+    raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
+    trial = observe_trial(raft, "TestInitialElection2A", seed=1)
+    assert likely(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings))
+    assert likely(Evidence(trial.journal, Source([]), standstills=[(1.0, 1.4)], of_rules=trial.monitor.findings)) == ()
+
+
+def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
+    """Run a test that fails because no server asks for votes."""
+    lab.variant("    def ticker(self):\n        pass\n", "myraft.py")
+    lab.solution(plugin, "changes.py")
+    result = lab.run("-p", "changes", "-m", "2A", "-k", "Initial", "--raft", "myraft.py", *arguments)
+    result.assert_outcomes(failed=1)
+    return result
+
+
+def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
+    plugin = """
+from labrun.labs.lab2.diagnoses import DETECTORS
+from labwatch.findings.finding import DEFECT, detects
+
+@detects("faulty", DEFECT)
+def diagnose(trial):
+    raise KeyError("term 7")
+
+DETECTORS.insert(0, diagnose)
+"""
+    result = run_with_plugin(lab, plugin, "--sim")
+    error = "unknown, because a diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"
+    result.stdout.fnmatch_lines(
+        ["E *expected one leader*", "*- likely causes -*", error, "no server ever sent RequestVote*"]
+    )

@@ -1,0 +1,257 @@
+"""Tests that a hunt checks the duties which a scenario has put in question, and accuses no correct design."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY, Lab
+from labgrade.__main__ import main
+from labrun.command_line.options import Amount
+from labrun.hunt import search
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Outcome
+from labrun.hunt.search import Hunt
+from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
+from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats
+from labrun.scoring import ExtendedRules
+from labrun.trials.evidence import explain
+from labrun.trials.virtual_time import Window
+from support.fork_server import run_module
+from support.paths import SOLUTIONS
+from support.solutions import solutions
+
+REFERENCE = REPOSITORY / "raft/raft.py"
+BEGINNING = (Step("await_leader", beats=2), Step("cast"))
+DEPOSED = (*BEGINNING, Step("cut", roles=LEADER), NEW_LEADER, Step("join_all", beats=3))
+RESTARTED = (*BEGINNING, Step("burst"), applied(EVERY_ROLE), Step("bounce", roles=FOLLOWER, beats=3))
+BUSY = (
+    *(*BEGINNING, Step("hold_service", roles=FOLLOWER, at=1), Step("burst", commands=2), beats(2)),
+    *(Step("burst"), beats(2)),
+)
+
+
+def broken(name: str) -> Path:
+    return SOLUTIONS / f"broken/{name}.py"
+
+
+def scenario(part: str, steps: tuple[Step, ...], servers: int = 3) -> Scenario:
+    return Scenario(part, servers, steps, checks_duties=True)
+
+
+def duties_in(lines: list[str]) -> list[str]:
+    return [line.removeprefix("cfg.duties.") for line in lines if line.startswith("cfg.duties.")]
+
+
+# --- which duties are checked ---
+
+
+def test_duties_follow_what_happened_to_the_servers() -> None:
+    target = Target(solutions(), "2C")
+    assert duties_in(execute(target, scenario("2C", BEGINNING), 1).lines) == []
+    for steps, fault, first in ((DEPOSED, "cfg.disconnect(", []), (RESTARTED, "cfg.start1(", ["check_applied()"])):
+        lines = execute(target, scenario("2C", steps), 1).lines
+        (server,) = (line.removeprefix(fault)[0] for line in lines if line.startswith(fault))
+        assert duties_in(lines) == [*first, f"check_leader({server}, 1)"]
+
+
+def test_one_server_stands_for_all_with_the_same_past() -> None:
+    steps = (*BEGINNING, Step("bounce", roles=all_but(LEADER), beats=3))
+    assert len(duties_in(execute(Target(solutions(), "2C"), scenario("2C", steps, servers=5), 1).lines)) == 1
+
+
+# --- mistakes ---
+
+MISTAKES = {
+    "former_leader_has_no_timer": ("2A", DEPOSED, "server N starts no election"),
+    "wins_only_once": ("2A", DEPOSED, "server N wins no election"),
+    "replicators_end_at_step_down": ("2A", DEPOSED, "server N leads, but sends no heartbeats"),
+    "commits_nothing_after_a_restart": ("2C", RESTARTED, "server N leads, but gets no agreement"),
+    "applier_waits_before_it_looks": ("2D", BUSY, "server N does not apply a committed entry"),
+}
+
+
+def first_failure(name: str) -> tuple[Target, Outcome]:
+    part, steps, _ = MISTAKES[name]
+    target = Target(solutions(broken(name)), part)
+    return target, next(outcome for seed in range(20) if (outcome := execute(target, scenario(part, steps), seed)).kind)
+
+
+@pytest.mark.parametrize("name", MISTAKES)
+def test_only_a_duty_shows_the_mistake(name: str) -> None:
+    target, failed = first_failure(name)
+    assert failed.kind == ("duty", MISTAKES[name][2])
+    assert execute(target, replace(failed.scenario, checks_duties=False), failed.seed).kind is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "cause", "word"),
+    [
+        ("former_leader_has_no_timer", "stands no more", "hasTimer"),
+        ("wins_only_once", "winner does not lead", "hasWon"),
+        ("replicators_end_at_step_down", "neglected peer", "stopped"),
+        ("commits_nothing_after_a_restart", "majority not committed", "recovering"),
+        ("applier_waits_before_it_looks", "lost wake-up", "wait"),
+    ],
+)
+def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, word: str) -> None:
+    target, failed = first_failure(name)
+    trial = target.trial(failed.scenario, failed.seed, target.habits)
+    trial.window = Window()
+    with pytest.raises(AssertionError) as raised:
+        trial.run()
+    explanation = explain(trial, (), raised.value)
+    assert explanation.kinds[0] == cause
+    assert any(word in fact and f"({name}.py:" in fact for fact in explanation.facts)
+
+
+@pytest.mark.slow
+def test_hunt_shrinks_a_neglected_duty_and_writes_a_test_for_it(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(search, "MOST_RUNS", 15)
+    raft = broken("replicators_end_at_step_down")
+    target = Target(solutions(raft), "2A")
+    found = Hunt(target, 1, Amount(scenarios=100)).run()
+    assert found is not None
+    assert found.outcome.steps < found.first.steps
+    test = target.plan.as_test(found.outcome.scenario, found.outcome.lines, f"seed={found.outcome.seed}")
+    (lab.pytester.path / "test_scenario.py").write_text(test)
+    assert (
+        found.outcome.message in run_module("pytest", "test_scenario.py", "--raft", raft, cwd=lab.pytester.path).stdout
+    )
+    assert run_module("pytest", "test_scenario.py", cwd=lab.pytester.path).returncode == 0
+
+
+SLOW_FORMER_LEADER = """
+    def stepDown(self):
+        has_led = self.role == LEADER
+        super().stepDown()
+        if has_led:
+            self.patience = 12
+
+    patience = 0
+
+    def resetElectionTimer(self):
+        super().resetElectionTimer()
+        self.electionDue += self.patience
+"""
+
+
+def test_slow_duty_is_only_a_warning(lab: Lab) -> None:
+    outcome = execute(Target(solutions(lab.variant(SLOW_FORMER_LEADER)), "2A"), scenario("2A", DEPOSED), 1)
+    assert (outcome.kind, list(outcome.warnings)) == (None, ["slow duty"])
+    assert "starts no election" in outcome.warnings["slow duty"]
+
+
+# --- correct designs ---
+
+NO_OP = """
+    def becomeLeaderIfElected(self):
+        super().becomeLeaderIfElected()
+        if self.role == LEADER:
+            self.setFrom(self.lastIndex() + 1, [LogEntry(self.currentTerm, None)])
+            self.persist()
+"""
+STICKY_WITH_UNEQUAL_TIMERS = """
+    heard = float("-inf")
+
+    def resetElectionTimer(self):
+        super().resetElectionTimer()
+        self.electionDue += 0.3 * self.me
+
+    def AppendEntries(self, args, reply):
+        super().AppendEntries(args, reply)
+        self.heard = time.monotonic()
+
+    def RequestVote(self, args, reply):
+        if time.monotonic() > self.heard + 1.0:
+            return super().RequestVote(args, reply)
+        with self.mu:
+            self.followNewerTerm(args.Term)
+            reply.Term = self.currentTerm
+"""
+
+
+@pytest.mark.parametrize(
+    "design",
+    ["leases", "prevote_by_flag", "prevote_by_method", NO_OP, STICKY_WITH_UNEQUAL_TIMERS + NO_OP],
+    ids=["leases", "prevote by flag", "prevote by method", "no-op", "sticky, unequal timers, no-op"],
+)
+def test_correct_design_does_its_duties(lab: Lab, design: str) -> None:
+    target = Target(solutions(SOLUTIONS / f"right/{design}.py" if design.isidentifier() else lab.variant(design)), "2C")
+    outcomes = [execute(target, scenario("2C", steps), seed) for steps in (DEPOSED, RESTARTED) for seed in range(2)]
+    assert [(outcome.message, outcome.warnings) for outcome in outcomes] == [("", {})] * len(outcomes)
+    assert any("check_leader" in line for outcome in outcomes for line in outcome.lines)
+
+
+def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
+    """Only the first leader has applied the entry. Its successor may commit it only with an entry of its own term."""
+    steps = (*BEGINNING, Step("burst", pause=10), Step("bounce", roles=LEADER), NEW_LEADER)
+    outcome = execute(Target(solutions(), "2C"), scenario("2C", steps), 1)
+    assert (outcome.message, duties_in(outcome.lines)[0]) == ("", "check_applied()")
+
+
+# --- services ---
+
+
+def test_former_leader_serves_and_clerks_find_the_majority() -> None:
+    outcome = execute(Target(solutions(service="kvraft"), "3A"), scenario("3A", DEPOSED), 1)
+    assert (outcome.message, outcome.warnings) == ("", {})
+    assert [line.partition("(")[0] for line in duties_in(outcome.lines)] == ["check_leader", "check_clerks"]
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
+@pytest.mark.parametrize(
+    ("name", "place"), [("clerk_stays_after_a_timeout", "in PutAppend ("), ("waits_for_ever", "has waited at ")]
+)
+def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, place: str) -> None:
+    target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
+    trial = target.trial(scenario("3A", BEGINNING), 1, target.habits)
+    trial.window = Window()
+    with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
+        trial.run()
+    explanation = explain(trial, (), raised.value)
+    assert explanation.kinds[0] == "stays with an old leader"
+    assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
+
+
+# --- grading ---
+
+
+@pytest.mark.parametrize("extended_rules", ["off", "list", "count", "all"])
+def test_hunt_checks_duties_only_with_a_setting_that_no_earlier_release_had(extended_rules: ExtendedRules) -> None:
+    hunt = Hunt(Target(solutions(), "2A", extended_rules=extended_rules), 1, Amount(scenarios=4))
+    checked = []
+    hunt.progress = lambda hunt: checked.append(hunt.last and hunt.last.scenario.checks_duties)
+    hunt.run()
+    assert any(checked) == (extended_rules == "all")
+
+
+@pytest.mark.slow
+def test_grading_that_began_without_duties_keeps_its_rules(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    raft, policy, out = tmp_path / "once.py", tmp_path / "policy.toml", tmp_path / "out"
+
+    def grade(extended_rules: str) -> int:
+        policy.write_text(f'[tool.labgrade]\nhunt = 8\nhunt_cost = 0.1\nextended_rules = "{extended_rules}"\n')
+        options = ["--policy", str(policy), "--sim", "--trials", "1", "--seed", "1", "--sandbox", "none"]
+        return main(["grade", str(raft), "--out", str(out), *options])
+
+    sends = "    def replicate(self, peer: int) -> None:\n"
+    in_one_term = '        if vars(self).setdefault("led", self.currentTerm) != self.currentTerm:\n            return\n'
+    raft.write_text(REFERENCE.read_text().replace(sends, sends + in_one_term))
+    assert execute(Target(solutions(raft), "2A"), scenario("2A", DEPOSED), 1).kind is not None
+    assert grade("count") == 0
+    (result,) = json.loads((out / "grades.json").read_text())["submissions"]
+    assert (result["score"], result["hunted"]) == (30, [])
+    assert grade("all") != 0
+    assert "extended_rules was 'count', not 'all'" in capsys.readouterr().err
+
+
+def test_command_that_repeats_a_hunt_without_duties_says_so(lab: Lab) -> None:
+    options = "--seed", "1", "--extended-rules", "count", "--report", "out"
+    run_module("pytest", "-m", "2A", "--hunt", "1x", *options, cwd=lab.pytester.path)
+    assert "--extended-rules count" in json.loads((lab.pytester.path / "out/records.jsonl").read_text())["repeat"]

@@ -1,0 +1,201 @@
+"""Tests of how the paper's methods and fields are recognised: by their names, and by their values in a trial."""
+
+from __future__ import annotations
+
+import functools
+from dataclasses import field, make_dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrun.labs.lab2.model.message_fields import Fields, kind_of, likely_kind
+from labrun.labs.lab2.model.recognition import recognise
+from labwatch import Monitor
+from labwatch import journal as j
+from support.observed_trial import BROKEN, REPOSITORY, observe_trial
+from support.paths import SOLUTIONS
+from support.renamed_messages import PAPER, Naming
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+REFERENCE = REPOSITORY / "raft/raft.py"
+
+# --- names ---------------------------------------------------------------------------------------------------------
+
+
+def meaning(name: str, kind: str) -> str | None:
+    return next(iter(Fields(make_dataclass("Args", [(name, int, 0)]), kind).keys), None)
+
+
+@pytest.mark.parametrize(
+    ("kind", "paper", "names"),
+    [
+        ("append", "term", "LeaderTerm leaders_term CurTerm Trem TERM"),
+        ("append", "prevlogterm", "PriorLogTerm PervLogTerm preLogTerm term_of_prev_entry prevlogterm"),
+        ("append", "prevlogindex", "PrevLogIdx PreviousIndx prevlogidx PrevEntryIndex"),
+        ("append", "entries", "Logs Log Entires Entrys log_entries NewEntries"),
+        ("append", "leadercommit", "LeaderComit CommittedIndex leader_commit_idx"),
+        ("append reply", "success", "Sucess Succes is_success Succeeded"),
+        ("vote", "candidateid", "CandidateID CandiateId cand_id"),
+        ("vote reply", "votegranted", "VoteGrant VoteGrated IsVoteGranted"),
+        ("install", "lastincludedindex", "LastIncludeIndex snap_idx LastSnapshotIndex"),
+        ("append", None, "PrevLog NextIndex LastLogIndex Time Team Retries Index PrevCommit CommitTerm Term2"),
+        ("append reply", None, "LeaderTerm RequestTerm ConflictTerm XTerm Ok NoSuccess Unsuccessful"),
+        ("vote reply", None, "Voted VotedFor Vote PreVoteGranted NotGranted"),
+    ],
+)
+def test_field_is_recognised_by_its_words(kind: str, paper: str | None, names: str) -> None:
+    assert {name: meaning(name, kind) for name in names.split()} == dict.fromkeys(names.split(), paper)
+
+
+@pytest.mark.parametrize(
+    ("kind", "names"),
+    [
+        ("append", "AppendEntry AppendEntires append_logs HandleAppendEntries AppendEntriesRPC"),
+        ("vote", "RequestVotes RequsetVote on_vote_request"),
+        ("install", "InstallSnapShot InstalSnapshot install_snap"),
+        ("other", "PreVote RequestPreVote AppendEntriesReply Vote Append Snapshot"),
+    ],
+)
+def test_method_is_recognised_by_its_words(kind: str, names: str) -> None:
+    assert {kind_of(f"Raft.{name}") for name in names.split()} == {kind}
+
+
+@pytest.mark.parametrize(
+    ("method", "types", "kind"),
+    [
+        ("Ask", [int] * 4, "vote"),
+        ("Push", [int, list[int]], "append"),
+        ("Push", [int, "bytes"], "install"),
+        ("SendSnapshot", [int], "install"),
+        ("PreVote", [int] * 4, "other"),
+        ("Ping", [int], "other"),
+    ],
+)
+def test_kind_of_a_single_request_is_guessed_from_its_types(method: str, types: list[Any], kind: str) -> None:
+    args = make_dataclass("Args", [(f"f{i}", of, field(default=None)) for i, of in enumerate(types)])
+    assert likely_kind(f"Raft.{method}", args) == kind
+
+
+# --- values --------------------------------------------------------------------------------------------------------
+
+TERSE = Naming(
+    {message: " ".join("abcdef"[: len(names.split())]) for message, names in PAPER.items()},
+    {"RequestVote": "Ask", "AppendEntries": "Push", "InstallSnapshot": "Copy"},
+)
+NAMINGS = {
+    "terse": TERSE,
+    "misleading order": replace(TERSE, order=reversed),
+    "entries as tuples": Naming(has_tuples=True),
+    "names of other fields": Naming(
+        {"AppendEntries": "Term Me LastLogIndex LastLogTerm Batch Done", "RequestVote reply": "Term Success"}
+    ),
+    "one class for two methods": Naming(
+        {"RequestVote": "Term From Index LogTerm", "AppendEntries": "Term From Index LogTerm Entries Commit"},
+        extra={"RequestVote": dict.fromkeys(["Entries", "Commit"], lambda args, sent: 0)},
+    ),
+    "additional fields": replace(
+        TERSE,
+        extra={
+            "RequestVote": {"to": lambda args, sent: sent.to},
+            "AppendEntries": {
+                "number": lambda args, sent: sent.call,
+                "next": lambda args, sent: args["PrevLogIndex"] + 1,
+                "last": lambda args, sent: args["PrevLogIndex"] + len(args["Entries"]),
+            },
+        },
+    ),
+}
+
+
+@functools.cache
+def recorded(raft: Path, test: str, seed: int = 1) -> list[j.Event]:
+    return observe_trial(raft, test, seed).journal.events
+
+
+def checked(events: list[j.Event]) -> Monitor:
+    monitor = Monitor(durable=True, virtual=True)
+    for start in range(0, len(events), 500):
+        monitor.see(events[start : start + 500])
+        _ = monitor.leader  # a hunt asks during the trial, when less is known
+    return monitor
+
+
+@pytest.mark.parametrize("naming", NAMINGS)
+def test_correct_raft_is_checked_under_any_names(naming: str) -> None:
+    monitor = checked(NAMINGS[naming].rename(recorded(REFERENCE, "TestPersist12C")))
+    assert (monitor.broken, monitor.warnings, monitor.unchecked) == ([], [], [])
+
+
+@pytest.mark.parametrize("naming", NAMINGS)
+@pytest.mark.parametrize(
+    ("bug", "test", "seed"),
+    [("forgets_vote", "TestManyElections2A", 1), ("commits_older_terms_by_counting", "TestPersist12C", 1)],
+)
+def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str, test: str, seed: int) -> None:
+    events = recorded(BROKEN / f"{bug}.py", test, seed)
+    assert checked(NAMINGS[naming].rename(events)).broken == checked(events).broken != []
+
+
+def test_each_field_is_recognised_as_itself() -> None:
+    found = recognise(TERSE.rename(recorded(REFERENCE, "TestSnapshotInstallCrash2D")))
+    for paper, method in TERSE.methods.items():
+        for keys, message in ((found[f"Raft.{method}"].args, paper), (found[f"Raft.{method}"].reply, f"{paper} reply")):
+            of_entries = {"entry term": "a", "entry command": "b"} if message == "AppendEntries" else {}
+            assert keys == {name.lower(): key for name, key in TERSE.names(message).items()} | of_entries
+
+
+def without(name: str, message: str, **extra: Any) -> Monitor:
+    """Check a trial with terse names, in which a field of the paper is replaced by other ones."""
+    names = " ".join("_unsent" if old == name else new for old, new in TERSE.names(message).items())
+    naming = replace(TERSE, fields={**TERSE.fields, message: names}, extra={message: extra})
+    return checked(naming.rename(recorded(REFERENCE, "TestPersist12C")))
+
+
+@pytest.mark.parametrize(
+    ("name", "message", "value"),
+    [
+        ("PrevLogIndex", "AppendEntries", lambda args, sent: args["PrevLogIndex"] + 1),
+        ("LeaderCommit", "AppendEntries", lambda args, sent: args["PrevLogIndex"] + len(args["Entries"])),
+        ("LastLogIndex", "RequestVote", lambda args, sent: args["LastLogIndex"] + 1),
+        ("Term", "RequestVote reply", lambda reply, sent: sent.server),
+    ],
+    ids=["next index", "last index", "length of the log", "the server that has got the vote"],
+)
+def test_field_with_another_meaning_is_not_recognised(name: str, message: str, value: Any) -> None:
+    monitor = without(name, message, x=value)
+    assert (monitor.broken, monitor.warnings) == ([], [])
+    assert any(name in line and "; use th" in line for line in monitor.unchecked), monitor.unchecked
+
+
+def test_flag_beside_a_field_for_whom_a_server_has_voted_is_not_taken_for_the_vote() -> None:
+    naming = replace(TERSE, extra={"RequestVote reply": {"x": lambda reply, sent: sent.server}})
+    assert checked(naming.rename(recorded(REFERENCE, "TestPersist12C"))).unchecked == [
+        "not checked: votes, because no field of RequestvoteReply is recognised as VoteGranted; use this name"
+    ]
+
+
+def test_two_fields_that_may_both_be_the_commit_index_are_not_recognised() -> None:
+    extra = {"AppendEntries": {"x": lambda args, sent: min(args["LeaderCommit"] * 2, 6)}}
+    monitor = checked(replace(TERSE, extra=extra).rename(recorded(REFERENCE, "TestPersist12C")))
+    assert monitor.unchecked == [
+        "not checked: commitment and saved entries, because no field of Appendentries is recognised as LeaderCommit; use this name"
+    ]
+
+
+def test_prevote_with_an_unknown_name_is_not_taken_for_the_vote() -> None:
+    names = {"Raft.PreVote": "Raft.Poll", "Raft.RequestVote": "Raft.Ask"}
+    events = [
+        msgspec.structs.replace(e, request=replace(e.request, method=names.get(e.request.method, e.request.method)))
+        if type(e) is j.Sent
+        else e
+        for e in recorded(SOLUTIONS / "right/prevote_by_method.py", "TestManyElections2A")
+    ]
+    monitor = checked(events)
+    assert (monitor.broken, monitor.warnings) == ([], [])
+    assert monitor.unchecked == [
+        "not checked: votes, because servers call Raft.Ask and Raft.Poll, and no method is recognised as RequestVote; "
+        "use this name"
+    ]

@@ -1,0 +1,212 @@
+"""Tests of the likely causes in lab 3. test_gallery.py checks those of the services in broken_services/."""
+
+from __future__ import annotations
+
+import itertools
+import re
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY, VARIANT
+from labwatch.source import Source, code_patterns
+from support.paths import SOLUTIONS
+from tools.check_causes import Diagnosed, diagnose
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+PARTITIONS = "TestManyPartitionsOneClient3A"
+SNAPSHOTS = "TestSnapshotUnreliableRecoverConcurrentPartition3B"
+
+
+@pytest.fixture(autouse=True)
+def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
+
+
+def changed_service(folder: Path, changes: dict[str, str]) -> Path:
+    """Copy the reference service with some texts replaced, and return its server.py."""
+    sources = {name: (REPOSITORY / "kvraft" / name).read_text() for name in ("server.py", "client.py", "common.py")}
+    for old, new in changes.items():
+        assert any(old in source for source in sources.values()), old
+        sources = {name: source.replace(old, new) for name, source in sources.items()}
+    for name, source in sources.items():
+        (folder / name).write_text(source)
+    return folder / "server.py"
+
+
+def failures(solution: Path, test: str, seeds: range = range(1, 61)) -> Iterator[Diagnosed]:
+    trials = (diagnose(solution, test, seed, if_passed=False) for seed in seeds)
+    return (trial for trial in trials if trial.message)
+
+
+def first_failure(solution: Path, test: str, seeds: range = range(1, 61)) -> Diagnosed:
+    return next(failures(solution, test, seeds))
+
+
+NUMBER = "        self.number += 1\n        args = PutAppendArgs"
+START = "        _, term, leads = self.rf.Start(op)\n"
+REPEATED = "            if op.Number <= self.done.get(op.Client, 0):\n                return\n"
+EXECUTE = "                self.execute(msg.Command)\n"
+EARLY = {"committed = self.commit(Op(args.Op, args.Key, args.Value, args.Client, args.Number))":
+         "committed = self.rf.Start(Op(args.Op, args.Key, args.Value, args.Client, args.Number))[2]"}  # fmt: skip
+
+MISTAKES = {
+    "reuses a number": (
+        {NUMBER: NUMBER.replace("1", "self.number != 7")}, "TestBasic3A",
+        r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7; see .*PutAppend \(client.py:\d+\)$",
+    ),
+    "decreases its number": (
+        {NUMBER: NUMBER.replace("1", "1 if self.number < 20 else -1000")}, "TestBasic3A",
+        r"^the clerk sent Number=-\d+ for .* after Number=\d+ at ",
+    ),
+    "answers in a minority": (EARLY, "TestOnePartition3A", r"^server \d had no majority, and answered client 2's Put\('1', '15'\)"),
+    "reads in a minority": (
+        {'self.commit(Op("Get", args.Key, "", args.Client, args.Number))': "self.rf.GetState()[1]"}, "TestOnePartition3A",
+        r"^server \d had no majority, and answered client 3's Get.* let Gets pass through the log",
+    ),
+    "loses a value that an earlier phase has written too": (
+        {START: f"        if op.Value == 'x 0 1 y' and self.data['0'] and len(self.done) > 1:\n            return self.rf.GetState()[1]\n{START}"},
+        "TestBasic3A", r"Append\('0', 'x 0 1 y'\) \(5\..* no applied entry contains it: server \d answered without passing it to Start",
+    ),
+    "keeps its old table": (
+        {"                    self.restore(msg.Snapshot)\n":
+         "                    done = self.done\n                    self.restore(msg.Snapshot)\n                    self.done = done\n"},
+        SNAPSHOTS, r"was executed twice: .* in between, server \d received a snapshot from the leader",
+    ),
+    "ignores the error in a reply": (
+        {'args, reply) and reply.Err != ErrWrongLeader:\n                return\n': "args, reply):\n                return\n"},
+        "TestBasic3A", r"had Err='ErrWrongLeader': does the clerk retry",
+    ),
+    "confirms after its timeout": (
+        {"committed = self.commit(": "committed = self.rf.GetState()[1]\n        self.commit(", "PATIENCE = 1.0": "PATIENCE = 1.5"},
+        "TestOnePartition3A", r"Put\('1', '15'\) .* no applied entry contains it: server \d answered (at|after) ",
+    ),
+    "asks one server only": (
+        {"(self.leader + 1) % len(self.servers)": "0"}, "TestBasic3A", r"to server \d, while server \d led: does it try every server",
+    ),
+    "retries after ErrNoKey": (
+        {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats client 0's Get.* last replied with Err='ErrNoKey'",
+    ),
+    "is never woken": (
+        {", POLL)": ")", "            self.done[op.Client] = op.Number\n            self.applied.notify_all()\n": "            self.done[op.Client] = op.Number\n"},
+        "TestBasic3A", r"^service \d PutAppend waits at server.py:\d+, in commit, although .* changed done, and no notify woke",
+    ),
+    "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"its service has not read applyCh since"),
+    "takes its lock twice": (
+        {REPEATED: f"            self.snapshot()\n{REPEATED}"}, "TestBasic3A", r"applier waits at server.py:\d+, in KVServer.snapshot, .* which it already holds",
+    ),
+    "fills a queue with the lock held": (
+        {REPEATED: f"            self.box.put(op)\n{REPEATED}", "import io\n": "import io, queue\n",
+         "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n"},
+        "TestBasic3A", r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d. Its box.put has kept \w+",
+    ),
+    "pauses between operations": (
+        {NUMBER: f"        time.sleep(0.05)\n{NUMBER}"}, "TestSpeed3A", r"^a clerk usually needs 5\d ms until it asks the leader",
+    ),
+    "appends in a Put": (
+        {"self.data[op.Key] = op.Value": "self.data[op.Key] = self.data.get(op.Key, '') + op.Value"}, "TestBasic3A",
+        r"lacks the effect of client 0's Put\('0', ''\).* though entry \d+ of the log contains it",
+    ),
+    "shares its data": (
+        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"only entry \d+ of the log contains it; see applier",
+    ),
+    "forgets the result of a repeated Get": (
+        {'        if not self.commit(Op("Get"': '        again = self.done.get(args.Client) == args.Number\n        if not self.commit(Op("Get"',
+         'reply.Value = self.data.get(args.Key, "")': 'reply.Value = "" if again else self.data.get(args.Key, "")'},
+        "TestUnreliable3A", r"does a server also return the value for a repeated Get",
+    ),
+    "changes its commands": (
+        {EXECUTE: f"{EXECUTE}                msg.Command.Value *= 2\n"}, PARTITIONS, r"does the service change a command that has come out of applyCh",
+    ),
+    "keeps each operation": (
+        {"            self.done[op.Client] = op.Number\n": "            self.done[op.Client] = self.done[op.Number] = op.Number\n"},
+        "TestSnapshotSize3B", r"^the snapshots of server \d grew from",
+    ),
+    "decodes an empty snapshot": ({"        if snapshot:\n": "        if True:\n"}, "TestBasic3A", r"^server.py:\d+ decodes saved data at the first start"),
+    "compresses its commands": (
+        {**EARLY, "self.rf.Start(": "self.start_packed(", "msg.Command)": "Op(*json.loads(zlib.decompress(msg.Command))))", "import io\n": "import io, json, zlib\n",
+         "    def start(self)": "    def start_packed(self, op):\n        return self.rf.Start(zlib.compress(json.dumps([*vars(op).values()]).encode().ljust(999)))\n\n    def start(self)"},
+        PARTITIONS, r"^client 0's Get.* lacks the value of .* which had returned before$",  # the log does not show why
+    ),
+}  # fmt: skip
+
+
+SLOW = ("keeps its old table", "keeps each operation", "pauses between operations", "compresses its commands")
+
+
+@pytest.mark.parametrize("mistake", [pytest.param(m, marks=[pytest.mark.slow] * (m in SLOW)) for m in MISTAKES])
+def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
+    changes, test, said = MISTAKES[mistake]
+    # A trial may show too little for this diagnosis, and get a more general one.
+    for found in itertools.islice(failures(changed_service(tmp_path, changes), test), 4):
+        if [bool(re.search(said, cause)) for cause in found.causes] == [True]:
+            return
+    pytest.fail(f"none of the first failures has the diagnosis {said!r}")
+
+
+def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
+    changes, test, _ = MISTAKES["is never woken"]
+    (cause,) = diagnose(changed_service(tmp_path, changes), test, seed=1, recorded=False).causes
+    assert re.search(r"has waited at server.py:\d+ for .* though its entry \d+ came out of applyCh", cause)
+
+
+@pytest.mark.slow
+def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_path: Path) -> None:
+    """The old Raft goes on, and reaches terms that it can no longer save."""
+    service = changed_service(tmp_path, {"        self.rf.Kill()\n": ""})
+    assert diagnose(service, "TestPersistPartitionUnreliable3A", seed=1) == Diagnosed("", ())
+
+
+@pytest.mark.parametrize(
+    ("raft", "test"),
+    [
+        ("broken/votes_for_older_logs.py", "TestPersistPartitionUnreliable3A"),
+        pytest.param("broken/commits_before_checking.py", "TestPersistPartitionUnreliable3A", marks=pytest.mark.slow),
+        pytest.param("broken/forgets_the_log_in_a_crash.py", "TestPersistOneClient3A", marks=pytest.mark.slow),
+        ("broken/applies_out_of_order.py", "TestPersistPartitionUnreliable3A"),
+        ("broken/keeps_the_snapshot_from_its_service.py", SNAPSHOTS),
+        ("broken/votes_only_once_ever.py", PARTITIONS),
+        ("student_mistakes/never_succeeds.py", "TestBasic3A"),
+    ],
+)
+def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None:
+    (cause,) = first_failure(SOLUTIONS / raft, test).causes
+    assert cause.startswith("in the Raft: ")
+
+
+@pytest.mark.slow
+def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> None:
+    source = (SOLUTIONS / "broken/_plain.py").read_text()
+    assert "            self.broadcast()\n            return len" in source
+    source = source.replace("            self.broadcast()\n            return len", "            return len")
+    (tmp_path / "myraft.py").write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    (cause,) = first_failure(tmp_path / "myraft.py", "TestSpeed3A").causes
+    assert re.search(r"does Start wait for the next heartbeat.* See Start \(myraft.py:\d+\)", cause)
+
+
+@pytest.mark.slow
+def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
+    (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    def Snapshot(self, *args):\n        pass\n"))
+    (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
+    assert "See Snapshot (myraft.py:9) " in cause
+
+
+@pytest.mark.parametrize(
+    ("statement", "waits"),
+    [
+        ("time.sleep(1)", True),
+        ("self.ready.wait(1)", True),
+        ("box.get(timeout=1)", True),
+        ("self.changed.wait(1)", False),
+        ("self.data.get(key)", False),
+        ("self.mu.release(); time.sleep(1); self.mu.acquire()", False),
+    ],
+)
+def test_wait_with_a_lock_is_found_in_the_source(tmp_path: Path, statement: str, waits: bool) -> None:
+    made = "self.mu = Lock()\nself.changed = Condition(self.mu)\nself.ready = Event()\n"
+    (tmp_path / "a.py").write_text(f"{made}with self.mu:\n    {statement}\n")
+    found = code_patterns.waits_with_lock(Source([tmp_path / "a.py"]))
+    assert [(str(line), lock) for line, lock in found] == [("a.py:5", "self.mu")] * waits

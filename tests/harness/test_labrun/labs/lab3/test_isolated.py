@@ -1,0 +1,55 @@
+"""Tests of lab 3 with isolated servers: the judge learns what a server and its Raft tell each other."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.isolated.judge import trial as run
+from labrun.solution import locate
+from labrun.solution.solutions import Solutions
+from labwatch import journal
+from support.solutions import find_service
+
+SHORT_TEST = """
+def TestShort3B(make_config):
+    with make_config(3, maxraftstate=200) as cfg:
+        cfg.begin("short")
+        clerk = cfg.makeClient(cfg.All())
+        for number in range(6):
+            clerk.Append("k", str(number))
+        cfg.ShutdownServer(0)
+        cfg.StartServer(0)
+        cfg.ConnectAll()
+        assert clerk.Get("k") == "012345"
+        cfg.sleep(1)
+        cfg.end()
+"""
+
+
+@pytest.fixture(autouse=True, scope="module")
+def fork_server() -> Iterator[None]:
+    yield
+    run.close()
+
+
+@pytest.mark.parametrize("kind", [run.IsolatedTrial, pytest.param(run.RealTimeIsolatedTrial, marks=pytest.mark.slow)])
+def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedTrial]) -> None:
+    (tmp_path / "test_short.py").write_text(SHORT_TEST)
+    raft = locate.find("tests/harness/staff/solutions/styles/without_kill.py", REPOSITORY)
+    service = find_service("kvraft", REPOSITORY)
+    trial = kind(Solutions.of(raft, service), tmp_path / "test_short.py", "TestShort3B", 1, print, keep_journal=True)
+    with warnings.catch_warnings(action="error"):  # the Raft's threads are no leaks
+        trial.run()
+    assert trial.journal is not None
+    events = list(trial.journal.events)
+    started = {event.index: event.command for event in events if isinstance(event, journal.Took)}
+    applied = [event for event in events if isinstance(event, journal.Applied)]
+    assert {event.index for event in applied} == set(started)
+    assert all(event.command.fields == started[event.index].fields != {} for event in applied)
+    assert {(event.server, event.incarnation) for event in applied} == {(0, 1), (0, 2), (1, 1), (2, 1)}
+    assert any(isinstance(event, journal.MadeSnapshot) and event.size for event in events)

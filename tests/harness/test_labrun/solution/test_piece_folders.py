@@ -1,0 +1,144 @@
+"""Tests that pytest and the grader find the three pieces of lab 4, let them import each other, and compare them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from conftest import Lab
+from labgrade.__main__ import main
+from labgrade.commands.which_half import explain_halves
+from labgrade.handout.contents import Handout
+from labgrade.results.grades import read_grades
+from labgrade.running import batch
+from labgrade.submissions.pieces import find_piece
+from labgrade.submissions.safe_copy import Refused
+from labgrade.submissions.submission import look
+from labrun.catalog.lab3 import LAB as LAB_3
+from labrun.catalog.lab3 import SERVICE
+from labrun.catalog.lab4 import CONTROLLER, SHARDED_LAB, SHARDED_SERVICE
+from labrun.solution.locate import SolutionError, find
+from labrun.trials.which_half import compare_pieces
+from support.course.shard_pieces import ONE_JOIN, RAFT, all_pieces, piece, with_package_imports
+from support.course.submissions import folder, zipped
+
+BAD_CLERK = "\n\nClerk.Append = Clerk.Put\n"
+LAYOUTS = {
+    "usual": ({**all_pieces(), **piece("kvraft", "kvraft")}, "shardctrler", "shardkv"),
+    "renamed": ({**all_pieces("b", "c"), **piece("kvraft", "a")}, "b", "c"),
+    "swapped": (all_pieces("shardkv", "shardctrler"), "shardkv", "shardctrler"),
+    "flat service": (all_pieces(service=""), "shardctrler", "."),
+    "nested": (all_pieces("src/4a", "src/4b"), "src/4a", "src/4b"),
+    "with a backup": ({**all_pieces(), **piece("shardkv", "backup")}, "shardctrler", "shardkv"),
+    "syntax error": ({**all_pieces("b", "a"), **piece("shardkv", "a", server="def (")}, "b", "a"),
+    "without imports": ({**all_pieces(), "shardkv/server.py": "from .main import *"}, "shardctrler", "shardkv"),
+}
+
+
+@pytest.mark.parametrize(("files", "controller", "service"), LAYOUTS.values(), ids=LAYOUTS)
+def test_grader_and_options_find_the_same_folders(tmp_path: Path, files: dict, controller: str, service: str) -> None:
+    folder(tmp_path, files)
+    for wanted, expected in ((CONTROLLER, controller), (SHARDED_SERVICE, service)):
+        assert find_piece(wanted, SHARDED_LAB, tmp_path) == Path(expected)
+        assert find(".", tmp_path, wanted).root == tmp_path / expected
+
+
+def test_service_of_lab_3_is_found_among_the_pieces_of_lab_4(tmp_path: Path) -> None:
+    folder(tmp_path, {**all_pieces("a", "b"), **piece("kvraft", "c")})
+    assert find_piece(SERVICE, LAB_3, tmp_path) == Path("c")
+
+
+def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path) -> None:
+    Handout("4B", harness=False).make(tmp_path)
+    assert find_piece(SHARDED_SERVICE, SHARDED_LAB, tmp_path) == Path("shardkv")
+    folder(tmp_path, piece("shardkv", "work"))
+    assert find_piece(SHARDED_SERVICE, SHARDED_LAB, tmp_path) == Path("work")
+
+
+@pytest.mark.parametrize(
+    ("files", "message"),
+    [
+        (piece("shardkv", "shardkv"), "there is no controller (shardkv/server.py is a sharded service's): hand in the folders raft, shardctrler and shardkv"),
+        (piece("shardkv", ""), "there is no controller (server.py is a sharded service's): hand in the folders raft, shardctrler and shardkv"),
+        ({**all_pieces(), "shardctrler/client.py": None}, "there is no folder with a server.py and a client.py: hand in your controller with your Raft"),
+    ],
+    ids=["missing", "flat", "incomplete"],
+)  # fmt: skip
+def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict, message: str) -> None:
+    folder(tmp_path, {name: text for name, text in files.items() if text})
+    with pytest.raises(Refused) as refused:
+        find_piece(CONTROLLER, SHARDED_LAB, tmp_path)
+    assert str(refused.value) == message
+
+
+def test_grader_says_that_the_raft_is_missing(tmp_path: Path) -> None:
+    (ann,) = look([folder(tmp_path / "ann", {**piece("shardctrler", "a"), **piece("shardkv", "b")})])
+    assert ann.reason.startswith("the folder ann holds no file that offers Make, only a/client.py")
+
+
+def test_grader_tells_which_of_two_folders_counts(tmp_path: Path) -> None:
+    (ann,) = look([folder(tmp_path / "ann", {**all_pieces(service="final"), **piece("shardkv", "old")})])
+    assert ann.doubts == ("the folder old holds a sharded service, too: the one in final counts",)
+
+
+def test_option_with_the_folder_of_another_piece_names_the_right_option(tmp_path: Path) -> None:
+    folder(tmp_path, piece("shardctrler", "mine"))
+    with pytest.raises(SolutionError, match="to a controller, not to a sharded service: name it with --shardctrler"):
+        find("mine", tmp_path, SHARDED_SERVICE)
+
+
+@pytest.mark.parametrize(
+    "how", ["--sim", *(pytest.param(how, marks=pytest.mark.slow) for how in ("--trials=1", "--isolate --sim"))]
+)
+def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str) -> None:
+    folder(lab.pytester.path / "mine", with_package_imports(all_pieces("a", "b"), "a", "b"))
+    result = lab.run_quick("--shardkv=mine", *how.split(), source=ONE_JOIN)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["lab: --raft mine *"])
+
+
+@pytest.mark.parametrize("how", ["--sim", "--trials=1"])
+def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
+    folder(lab.pytester.path, piece("shardkv", "mine", client="\nfrom kvraft.common import OK\n"))
+    result = lab.run_quick("--shardkv=mine", how, source=ONE_JOIN)
+    result.stdout.fnmatch_lines(["*client.py imports kvraft.common, but a sharded service runs without kvraft: copy *"])
+
+
+def test_pytest_compares_only_the_own_pieces(lab: Lab) -> None:
+    folder(lab.pytester.path / "mine", {**piece("shardctrler", "a"), **piece("shardkv", "b", client=BAD_CLERK)})
+    result = lab.run_quick("--shardkv=mine", "--sim", "--seed=3", "--which-half", source=ONE_JOIN)
+    verdict = (
+        "the sharded service makes the difference: with the reference solutions for the other pieces, your controller "
+        "passes 5 trials, and your sharded service fails with seed 3"
+    )
+    result.stdout.fnmatch_lines([f"    likely cause: {verdict}"])
+
+
+@pytest.mark.parametrize(
+    ("failing", "verdict"),
+    [
+        ((), "no piece fails by itself"),
+        ((CONTROLLER, SHARDED_SERVICE), "the controller and the sharded service fail: "),
+    ],
+)
+def test_verdict_about_three_pieces(failing: tuple, verdict: str) -> None:
+    assert compare_pieces(SHARDED_LAB, lambda piece: 7 if piece in failing else None).startswith(verdict)
+
+
+@pytest.mark.slow
+def test_class_is_graded_and_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestMinimalAgain": "4A", "TestOneJoin": "4B"})
+    Path("test_own.py").write_text(ONE_JOIN)
+    zipped(tmp_path / "ann.zip", with_package_imports(all_pieces("shardkv", "b"), "shardkv", "b"))
+    folder(tmp_path / "ben", {**all_pieces(), **piece("shardkv", "shardkv", client=BAD_CLERK)})
+    folder(tmp_path / "cem", {"raft.py": RAFT, **piece("shardkv", "")})
+    options = "--out grades --with test_own.py --policy lab4 --seed 3 -n 1"
+    assert main(["grade", "ann.zip", "ben", "cem", *options.split()]) == 0
+    grades, _ = read_grades(tmp_path / "grades")
+    assert [grades[name].score for name in ("ann", "ben")] == [20, 10]
+    assert grades["cem"].reason.startswith("there is no controller")
+    monkeypatch.setattr("labgrade.commands.which_half.TRIALS", 1)
+    (line,) = explain_halves(tmp_path / "grades", "ben")
+    assert line.startswith("TestOneJoin: the sharded service makes the difference")

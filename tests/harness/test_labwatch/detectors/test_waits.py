@@ -1,0 +1,663 @@
+"""Tests of the detectors of waits, mostly in an instructor's own lab whose server has one thread that does jobs."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.catalog.own import own_lab_in
+from labrun.labs.lab2.diagnoses.threads import waits_for_a_call
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.solution.locate import find
+from labrun.solution.solutions import Solutions
+from labrun.trials.evidence import explain
+from labrun.trials.inspection import Inspection, inspect_trial
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial
+from labwatch.findings.evidence import Evidence
+from labwatch.source import Source
+from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.paths import SOLUTIONS
+from support.virtual_trials import inspected
+from tools.check_causes import diagnose
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+LAB = """
+[lab]
+name = "Jobs"
+solution = "jobs.py"
+server = "Make"
+parts.A = { subject = "jobs", tests = "test_jobs.py" }
+"""
+
+TESTS = """
+def give_jobs(cfg):
+    cfg.sleep(0.5)
+    cfg.servers[0].Add()
+    cfg.sleep(0.1)
+    cfg.servers[0].Add()
+    cfg.sleep(3)
+
+def test_checks(make_config):
+    with make_config(2) as cfg:
+        give_jobs(cfg)
+        if cfg.servers[0].done != 2:
+            cfg.fail("a job is not done")
+
+def test_checks_nothing(make_config):
+    with make_config(2) as cfg:
+        give_jobs(cfg)
+
+def test_fails_anyway(make_config):
+    with make_config(2) as cfg:
+        give_jobs(cfg)
+        cfg.fail("for another reason")
+
+def test_is_slow(make_config):
+    with make_config(2) as cfg:
+        for _ in range(10):
+            cfg.servers[0].Add()
+            cfg.sleep(1.05)
+        cfg.fail("too slow", kind="too slow")
+
+def test_cuts_off(make_config):
+    with make_config(3) as cfg:
+        cfg.net.LongDelays(True)
+        for _ in range(3):
+            cfg.sleep(0.5)
+            cfg.disconnect(1)
+            cfg.sleep(0.2)
+            cfg.connect(1)
+        cfg.sleep(3)
+        cfg.fail("server 1 has heard too little")
+
+def test_loses_a_peer(make_config):
+    with make_config(2) as cfg:
+        cfg.disconnect(1)
+        give_jobs(cfg)
+        cfg.fail("for another reason")
+
+def test_crashes(make_config):
+    with make_config(2) as cfg:
+        cfg.sleep(0.5)
+        cfg.servers[0].Add()
+        cfg.sleep(0.1)
+        cfg.crash1(0)
+        cfg.sleep(3)
+"""
+
+BASE = """
+import queue, threading, time
+from dataclasses import dataclass
+
+@dataclass
+class Empty:
+    pass
+
+def spawn(target):
+    thread = threading.Thread(target=target, daemon=True)
+    thread.start()
+    return thread
+
+class Base:
+    def __init__(self, peers, me):
+        self.peers, self.me = peers, me
+        self.mu, self.other = threading.Lock(), threading.Lock()
+        self.changed, self.event, self.box = threading.Condition(self.mu), threading.Event(), queue.Queue()
+        self.added = self.done = self.calls = 0
+
+    @property
+    def left(self):
+        return self.added - self.done
+
+    def Add(self):
+        with self.mu:
+            self.added += 1  # changes
+            self.signal()
+
+    def signal(self):
+        pass
+
+    def ping(self, peer=1):
+        self.peers[peer].Call("Server.Ping", Empty(), Empty())  # calls
+
+    def Ping(self, args, reply):
+        pass
+
+def Make(peers, me, persister):
+    server = Server(peers, me)
+    for name in sorted(vars(Server)):
+        if name.startswith("work"):
+            spawn(getattr(server, name))
+    return server
+
+class Server(Base):
+"""
+
+
+def methods(*texts):
+    return "".join(textwrap.indent(textwrap.dedent(text), "    ") for text in texts)
+
+
+class Jobs:
+    """Runs the lab's tests. In a pattern, `@word` stands for the line of the solution with the comment `# word`."""
+
+    def __init__(self, folder, *texts):
+        self.source = BASE + methods(*texts)
+        for name, text in (("lab.toml", LAB), ("test_jobs.py", TESTS), ("jobs.py", self.source)):
+            (folder / name).write_text(text)
+        lab = own_lab_in(folder)
+        self.solutions, self.file = Solutions(lab, (find("jobs.py", folder, lab.pieces[0]),)), folder / "test_jobs.py"
+
+    def trial(self, test, **options):
+        return VirtualTrial(self.solutions, self.file, test, 1, lambda line: None, part="A", **options)
+
+    def explanation(self, test="test_checks", recorded=True, **options):
+        trial = self.trial(test, keep_journal=True, **options)
+        with pytest.raises(AssertionError) as failed:
+            trial.run()
+        if recorded:
+            trial.record_changes(LabTest(), failed.value)
+        assert trial.is_repeatable
+        return explain(trial, [], failed.value)
+
+    def inspection(self, test="test_checks_nothing"):
+        trial = self.trial(test)
+        trial.run()
+        return inspect_trial(trial, LabTest())
+
+    def place(self, word):
+        (number,) = (n for n, line in enumerate(self.source.splitlines(), 1) if line.endswith(f"# {word}"))
+        return f"jobs.py:{number}"
+
+    def matches(self, pattern, text):
+        return re.search(re.sub(r"@(\w+)", lambda found: rf"{self.place(found[1])}\b", pattern), text)
+
+
+# --- lost wake-ups ---
+
+NOTIFY = "def signal(self):\n    self.changed.notify_all()\n"
+SET = "def signal(self):\n    self.event.set()\n"
+
+LOOPS = {
+    "while": (
+        """
+        def work(self):
+            with self.mu:
+                while True:
+                    while self.done == self.added:
+                        self.changed.wait()  # waits
+                    self.done += 1
+        """,
+        NOTIFY,
+        "`done == added` has been false",
+    ),
+    "if": (
+        """
+        def work(self):
+            while True:
+                with self.mu:
+                    if not self.left:
+                        self.changed.wait()  # waits
+                    self.done += 1
+        """,
+        NOTIFY,
+        "`not left` has been false",
+    ),
+    "wait_for with a lambda": (
+        """
+        def work(self):
+            while True:
+                with self.changed:
+                    self.changed.wait_for(  # waits
+                        lambda: self.event.is_set() or any(n > self.done for n in range(self.added + 1))
+                    )
+                    self.done = self.added
+        """,
+        NOTIFY,
+        r"`event.is_set\(\) or any.*` has been true",
+    ),
+    "wait_for with a method, in a helper": (
+        """
+        def has_jobs(self):
+            return self.left > 0
+
+        def next_job(self):
+            return self.changed.wait_for(self.has_jobs)  # waits
+
+        def work(self):
+            with self.mu:
+                while self.next_job():
+                    self.done += 1
+        """,
+        NOTIFY,
+        r"`has_jobs` has been true",
+    ),
+    "break": (
+        """
+        def work(self):
+            while True:
+                self.mu.acquire()
+                while True:
+                    count = self.added
+                    if count > self.done:
+                        break
+                    self.changed.wait()  # waits
+                self.done = count
+                self.mu.release()
+        """,
+        NOTIFY,
+        "`count > done` has been true",
+    ),
+    "an Event without a condition": (
+        """
+        def work(self):
+            while True:
+                self.event.wait()  # waits
+                self.event.clear()
+                with self.mu:
+                    self.done = self.added
+        """,
+        SET,
+        r"it has had work at jobs.py:\d+ .* no set\(\) woke",
+    ),
+    "a list from a library": (
+        """
+        def work(self):
+            while True:
+                self.event.wait()  # waits
+                self.event.clear()
+                with self.mu:
+                    jobs, self.done = reversed(range(self.done, self.added)), self.added
+                for job in jobs:
+                    self.box.put(job)
+        """,
+        SET,
+        "it has had work at",
+    ),
+    "a Queue": (
+        """
+        def work(self):
+            while True:
+                self.box.get()  # waits
+                with self.mu:
+                    for _ in range(self.done, self.added):
+                        self.done += 1
+        """,
+        "def signal(self):\n    self.box.put(None)\n",
+        r"it has had work at jobs.py:\d+ .* no put woke",
+    ),
+}
+"""A loop, the signal that it needs, and what the lab says if the signal is missing."""
+
+
+@pytest.mark.parametrize("loop", LOOPS)
+def test_missing_signal_is_named_with_the_wait_and_the_change(tmp_path, loop):
+    text, _, said = LOOPS[loop]
+    jobs = Jobs(tmp_path, text)
+    found = jobs.explanation()
+    (cause,) = found.causes
+    assert found.kinds == ("lost wake-up",)
+    assert jobs.matches(r"^server 0 work waits at @waits.* since 0\.50\d s\. Add \(@changes\) changed added,", cause)
+    assert re.search(said, cause)
+    assert any(jobs.matches(r"added: 0 -> 1  in Add \(@changes\)", fact) for fact in found.facts)
+    (warning,) = jobs.inspection().findings
+    assert (warning.certainty, warning.place) == ("warning", jobs.place("waits"))
+    assert re.search(said, warning.text)
+
+
+@pytest.mark.parametrize("loop", LOOPS)
+def test_loop_with_its_signal_is_not_accused(tmp_path, loop):
+    jobs = Jobs(tmp_path, *LOOPS[loop][:2])
+    assert jobs.inspection("test_checks") == Inspection()
+    assert not jobs.explanation("test_fails_anyway").causes
+
+
+def test_lost_wake_up_is_found_with_the_race_detector(tmp_path):
+    assert Jobs(tmp_path, LOOPS["while"][0]).explanation(race_share=0.02).kinds == ("lost wake-up",)
+
+
+def test_crashed_server_has_no_work(tmp_path):
+    assert Jobs(tmp_path, LOOPS["while"][0]).inspection("test_crashes") == Inspection()
+
+
+def test_notify_that_wakes_another_thread_is_named(tmp_path):
+    other = """
+        def work_for_nothing(self):
+            with self.mu:
+                self.changed.wait_for(lambda: self.added < 0)
+
+        def signal(self):
+            self.changed.notify()
+        """
+    jobs = Jobs(tmp_path, LOOPS["while"][0], other)
+    (cause,) = jobs.explanation().causes
+    assert jobs.matches(r"^server 0 work waits at @waits .* must it be notify_all\?", cause)
+
+
+def test_signal_while_the_thread_is_busy_is_named(tmp_path):
+    loop = """
+        def work(self):
+            while True:
+                self.event.wait()  # waits
+                with self.mu:
+                    if self.done < self.added:
+                        self.done = self.added
+                time.sleep(0.3)
+                self.event.clear()
+        """
+    jobs = Jobs(tmp_path, loop, SET)
+    (cause,) = jobs.explanation().causes
+    assert jobs.matches(r"@waits although `done < added` .* \(@changes\) changed added before the wait began", cause)
+
+
+def test_timeout_in_place_of_a_signal_is_named_if_the_test_is_too_slow(tmp_path):
+    loop = """
+        def work(self):
+            with self.mu:
+                while True:
+                    if self.changed.wait_for(lambda: self.left, timeout=1):  # waits
+                        self.done = self.added
+        """
+    jobs = Jobs(tmp_path, loop)
+    assert jobs.matches(r"^server 0 work waits at @waits .*\(@changes\)", jobs.explanation("test_is_slow").causes[0])
+
+
+def test_item_that_the_condition_reads_is_blamed(tmp_path):
+    loop = """
+        def work(self):
+            with self.mu:
+                self.marks = [0, 0]
+                self.changed.wait_for(lambda: self.marks[0])
+                self.done = 2
+
+        def signal(self):
+            self.marks[0] = 5  # mine
+            self.marks[1] = 7
+        """
+    jobs = Jobs(tmp_path, loop)
+    assert jobs.matches(r"signal \(@mine\) changed marks", jobs.explanation().causes[0])
+
+
+@pytest.mark.parametrize(("test", "kinds"), [("test_checks", ("lost wake-up",)), ("test_loses_a_peer", ())])
+def test_heartbeats_excuse_a_sender_unless_its_peer_answers_and_the_test_fails(tmp_path, test, kinds):
+    loops = """
+        def work(self):
+            while True:
+                with self.mu:
+                    self.changed.wait_for(lambda: self.left)
+                self.ping()
+
+        def work_regularly(self):
+            while not self.event.wait(0.1):
+                self.peers[1].Call("Server.Ping", Empty(), Empty())
+        """
+    jobs = Jobs(tmp_path, loops)
+    assert jobs.explanation(test).kinds == kinds
+    assert jobs.inspection() == Inspection()
+
+
+HARMLESS = {
+    "it would only end": """
+        def work(self):
+            with self.mu:
+                while not self.added:
+                    self.changed.wait()
+                print("my job is over")
+        """,
+    "it would only wait elsewhere": """
+        def work(self):
+            with self.mu:
+                self.changed.wait_for(lambda: self.added)
+                self.changed.wait_for(lambda: self.done)
+                self.calls = 1
+        """,
+    "it acts after every wake-up": """
+        def work(self):
+            with self.mu:
+                while True:
+                    self.changed.wait()
+                    many = False
+                    if self.added:
+                        many = True
+                    self.calls += 1
+        """,
+    "it has a timeout": """
+        def work(self):
+            with self.mu:
+                self.changed.wait_for(lambda: self.added, timeout=2.5)
+                self.done = self.added
+        """,
+    "another thread does its work": """
+        def work(self):
+            while True:
+                with self.mu:
+                    self.changed.wait_for(lambda: self.added)
+                self.ping()
+
+        def work_regularly(self):
+            while not self.event.wait(0.1):
+                self.ping()
+        """,
+    "its condition has an effect": """
+        def count(self):
+            self.calls += 1
+            assert self.calls == 1
+            return False
+
+        def work(self):
+            with self.mu:
+                self.changed.wait_for(lambda: self.count() and self.added)
+        """,
+    "its condition compares the solution's objects": """
+        def __lt__(self, other):
+            with self.other:
+                self.calls += 1
+
+        def work(self):
+            with self.mu:
+                self.changed.wait_for(lambda: min([self, self]) and self.calls > 1)
+                self.done = 1
+
+        def Add(self):
+            time.sleep(0.1)
+            assert self.calls == 1
+        """,
+    "its work depends on something unknown": """
+        def work(self):
+            with self.mu:
+                while not self.added or time.monotonic() > 0:
+                    self.changed.wait()
+                self.done = self.added
+        """,
+    "a lock is a signal": """
+        def arm(self):
+            self.other.acquire()
+            spawn(self.follow)
+
+        def work(self):
+            self.arm()
+            self.event.wait()
+
+        def follow(self):
+            self.other.acquire()
+        """,
+    "a wait with a lock that no thread needs": """
+        def work(self):
+            with self.other:
+                self.event.wait()
+        """,
+}
+
+
+@pytest.mark.parametrize("design", HARMLESS)
+def test_harmless_wait_is_not_accused(tmp_path, design):
+    jobs = Jobs(tmp_path, HARMLESS[design])
+    assert jobs.inspection() == Inspection()
+    assert not jobs.explanation("test_fails_anyway").causes
+
+
+# --- waits with a lock held ---
+
+HOLDER = """
+    def work(self):
+        time.sleep(0.2)
+        with self.other:
+            {}  # waits
+
+    def work_later(self):
+        time.sleep(0.3)
+        self.take()
+
+    def take(self):
+        with self.other:  # needs
+            pass
+    """
+
+
+@pytest.mark.parametrize(
+    ("statement", "call", "is_endless"),
+    [
+        ("self.box.get()", "box.get", True),
+        ("self.event.wait()", "event.wait", True),
+        ("spawn(self.event.wait).join()", r"spawn\(event.wait\).join", True),
+        ("self.box.put(1), self.box.join()", "box.join", True),
+        ("time.sleep(60)", "time.sleep", False),
+        ("while True: time.sleep(0.01)", "time.sleep", False),
+    ],
+)
+def test_holder_of_a_lock_is_named_with_its_wait(tmp_path, statement, call, is_endless):
+    jobs = Jobs(tmp_path, HOLDER.format(statement))
+    found = jobs.explanation()
+    (cause,) = found.causes
+    said = rf"^server \d work waits at @waits while it holds other of server \d\. Its {call} has kept work_later "
+    assert jobs.matches(rf"{said}from that lock since 0\.[35]\d\d s", cause)
+    assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.facts)
+    assert [warning.place for warning in jobs.inspection().findings] == [jobs.place("waits")] * is_endless
+
+
+def test_server_that_still_sends_gets_no_warning_about_a_lock(tmp_path):
+    sender = """
+        def work_regularly(self):
+            while not self.event.wait(0.1):
+                self.ping()
+        """
+    assert Jobs(tmp_path, HOLDER.format("self.box.get()"), sender).inspection() == Inspection()
+
+
+LOCKS_IN_TURN = """
+    def work(self):
+        with self.mu:
+            time.sleep(0.2)
+            with self.other:  # first
+                pass
+
+    def work_too(self):
+        with self.other:
+            time.sleep(0.2)
+            {}  # second
+    """
+
+
+def test_two_locks_in_different_orders_are_named(tmp_path):
+    jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("with self.mu: pass"))
+    found = jobs.explanation()
+    assert found.causes[0].endswith("do all threads take the two locks in the same order?")
+    assert all(jobs.matches(line, found.causes[0]) for line in ("@first", "@second"))
+
+
+def test_chain_of_locks_leads_to_the_thread_that_waits_for_something_else(tmp_path):
+    jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("self.box.get()"))
+    assert jobs.matches(r"^server \d work_too waits at @second while it holds other", jobs.explanation().causes[0])
+
+
+def test_holder_of_a_lock_is_named_without_a_recording(tmp_path):
+    jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("self.box.get()"))
+    (cause,) = jobs.explanation(recorded=False).causes
+    assert jobs.matches(
+        r"^server \d work_too waits at @second while it holds other .* needs that lock at @first", cause
+    )
+
+
+def test_call_with_a_lock_held_has_the_waiting_threads_as_facts(tmp_path):
+    handler = "def Ping(self, args, reply):\n    time.sleep(2)\n"
+    jobs = Jobs(tmp_path, HOLDER.format("self.ping()"), handler)
+    found = jobs.explanation()
+    assert found.kinds == ("Call with a lock held",)
+    for said in (r"with other of server \d held  in ping \(@calls\)", r"for that lock  in take \(@needs\)"):
+        assert any(jobs.matches(said, fact) for fact in found.facts)
+
+
+# --- loops that wait for a Call ---
+
+SENDERS = """
+    def work_for_1(self):
+        while self.me == 0 and not self.event.wait(0.1):
+            {}  # waits
+
+    def work_for_2(self):
+        while self.me == 0 and not self.event.wait(0.1):
+            {}
+    """
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "said"),
+    [
+        (
+            "self.ping(1)",
+            "self.ping(2)",
+            r"^server 0 sent server 1 nothing .* Ping to server 2\. work_for_1, .* @calls",
+        ),
+        ("spawn(self.ping).join()", "pass", r"^server 0 work_for_1 waits at @waits for a thread .* Call at @calls"),
+        ("spawn(self.ping)", "self.ping(2)", None),
+        ("self.ping(1)", "self.ping(2), spawn(self.ping)", None),
+        ("spawn(self.ping).join()", "self.ping(2)", None),
+    ],
+)
+def test_loop_that_waits_for_a_call_is_named_if_the_server_sends_too_little(tmp_path, first, second, said):
+    jobs = Jobs(tmp_path, SENDERS.format(first, second))
+    found = jobs.explanation("test_cuts_off")
+    assert [bool(jobs.matches(said, cause)) for cause in found.causes] == [True] if said else not found.causes
+
+
+# --- in a Raft ---
+
+
+def changed_raft(folder, base, old, new):
+    source = base.read_text()
+    assert source.count(old) == 1
+    (folder / "myraft.py").write_text(source.replace(old, new))
+    return folder / "myraft.py"
+
+
+def test_leader_that_commits_without_notify_is_told_so(tmp_path):
+    commit = "            self.commitIndex = majority\n"
+    raft = changed_raft(tmp_path, REPOSITORY / "raft/raft.py", f"{commit}            self.applying.notify()\n", commit)
+    (cause,) = diagnose(raft, "TestBasicAgree2B", seed=1).causes
+    assert re.match(r"server \d applier waits at .* advanceCommitIndex \(myraft.py:\d+\) changed commitIndex", cause)
+
+
+@pytest.mark.parametrize(("earlier_pauses", "waits"), [([0.1, 0.1], True), ([0.5, 0.5], False), ([], False)])
+def test_silent_leader_waits_for_its_call_only_if_it_otherwise_pauses_less(earlier_pauses, waits):
+    """With rare heartbeats, a newer term deposes each leader before its second heartbeat."""
+    trial = FakeTrial()
+    for server in range(3):
+        trial.journal.connected(server, True)
+    for term, pause in enumerate(earlier_pauses, 1):
+        trial.append(0, 1, term)
+        trial.now += pause
+    trial.send(0, 2, appending(0, 3), PlainReply)
+    trial.now += 0.5
+    trial.append(1, 0, 4)
+    assert any(waits_for_a_call(TrialIndex(Evidence(trial.journal, Source([]))))) is waits
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("style", ["conditions", "events", "pool"])
+def test_correct_raft_gets_no_warning(style):
+    assert inspected(SOLUTIONS / f"styles/{style}.py", "TestFailAgree2B") == Inspection()

@@ -1,0 +1,203 @@
+"""Tests of labwatch.findings: which findings are shown, and that the explanations make no false statements."""
+
+from __future__ import annotations
+
+import ast
+import re
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.catalog import LABS
+from labrun.labs.lab2.diagnoses import DETECTORS
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labwatch import detectors
+from labwatch.findings.evidence import Evidence
+from labwatch.findings.examined_trial import PlainTrial
+from labwatch.findings.finding import CONTEXT, DEFECT, PITFALL, SYMPTOM, TIMING, WRONG_STEP, Detector, Finding, earliest
+from labwatch.findings.present import present
+from labwatch.source import Source
+from raft.raft import RequestVoteArgs, RequestVoteReply
+from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.paths import SOLUTIONS
+from tools.check_causes import diagnose, read
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+
+def finds(kind, family, explains=(), **fields):
+    return Detector(lambda trial: [Finding(f"saw {kind}", **fields)], kind, family, explains)
+
+
+def explain(*found_by, source=None):
+    return present(PlainTrial(Evidence(FakeTrial().journal, source or Source([]))), found_by)
+
+
+def explain_raft(trial):
+    return present(TrialIndex(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings)), DETECTORS)
+
+
+# --- consequences ---
+
+
+@pytest.mark.parametrize(
+    ("found_by", "kinds"),
+    [
+        ([finds("a", DEFECT), finds("b", DEFECT), finds("c", SYMPTOM)], "abc"),
+        ([finds("a", DEFECT, ("b",)), finds("b", DEFECT), finds("c", SYMPTOM)], "ac"),
+        ([finds("a", DEFECT), finds("a", SYMPTOM)], "a"),
+        ([finds("a", SYMPTOM), finds("b", SYMPTOM), finds("c", DEFECT)], "ac"),
+        ([finds("a", PITFALL), finds("b", DEFECT), finds("c", WRONG_STEP)], "a"),
+        ([finds("a", CONTEXT, (TIMING,)), finds("b", TIMING), finds("c", SYMPTOM)], "ac"),
+        ([finds(kind, DEFECT) for kind in "abcd"], "abc"),
+    ],
+    ids=["independent", "by kind", "same kind", "by family", "pitfall", "a consequence explains nothing", "at most 3"],
+)
+def test_finding_that_follows_from_an_earlier_one_is_left_out(found_by, kinds):
+    assert explain(*found_by).kinds == tuple(kinds)
+
+
+def test_detector_of_a_consequence_does_not_run():
+    faulty = Detector(lambda trial: 1 / 0, "b", SYMPTOM)
+    assert explain(finds("a", SYMPTOM), faulty).kinds == ("a",)
+    assert explain(faulty, finds("a", SYMPTOM)).kinds == ("internal error", "a")
+
+
+def test_internal_error_in_the_places_of_a_cause_costs_only_that_cause():
+    faulty, sound = explain(finds("a", DEFECT, places=["no line"]), finds("b", DEFECT)).causes
+    assert "internal error" in faulty
+    assert sound == "saw b"
+
+
+def test_earliest_wrong_step_is_shown():
+    first, second = FakeTrial().journal.events[:2]
+    steps = earliest(finds("late", WRONG_STEP, events=[first, second]), finds("early", WRONG_STEP, events=[first]))
+    assert explain(steps).kinds == ("early",)
+
+
+@pytest.mark.parametrize(
+    ("seen", "causes"), [([1], ("saw a",)), ([], ("saw a. Does that line run?", "saw b"))], ids=["ran", "may have run"]
+)
+def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
+    file = tmp_path / "a.py"
+    file.write_text("sleep(300)\n")
+    source = Source([file], seen=[(str(file), number) for number in seen])
+    pitfall = finds("a", PITFALL, blamed=source.line(str(file), 1))
+    assert explain(pitfall, finds("b", SYMPTOM), source=source).causes == causes
+
+
+def test_question_is_shown_beside_facts(lab):
+    raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
+    result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
+    result.stdout.fnmatch_lines(
+        ["* s  server ?  * put entry 2 on applyCh *", "*: does AppendEntries remove the entries *?*"]
+    )
+
+
+def test_every_kind_that_is_referred_to_exists():
+    """A misspelt kind in `explains` or in a `Cause:` line would have no effect."""
+    code = "".join(file.read_text() for file in (REPOSITORY / "labrun/labs").rglob("*.py"))
+    everything = [detector for lab in LABS for detector in lab.detectors.load()]
+    named = {kind for detector in everything for kind in detector.explains if isinstance(kind, str)}
+    named |= {kind for file in SOLUTIONS.rglob("*.py") for kind in read(file).expected}
+    without_references = re.sub(r"explains=\(.*?\)", "", code)
+    kinds = {detector.kind for detector in everything} | set(re.findall(r'"([^"\n]+)"', without_references))
+    assert named - kinds == set()
+
+
+def test_detectors_for_any_lab_say_nothing_about_raft():
+    files = [*(REPOSITORY / "labwatch/detectors").glob("*.py"), *(REPOSITORY / "labwatch/findings").glob("*.py")]
+    nodes = [node for file in files for node in ast.walk(ast.parse(file.read_bytes()))]
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    texts = [node.value for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
+    assert not [text for text in texts if re.search(r"(?i)raft|paper|leader|\bterm\b|applyCh", str(text))]
+    assert present(PlainTrial(Evidence(FakeTrial().journal, Source([]))), detectors.DETECTORS).causes == ()
+
+
+# --- suspicions of the rules ---
+
+
+def effects_on_the_verdict(trial):
+    return [*trial.monitor.broken, *trial.monitor.warnings, *trial.monitor.hints]
+
+
+@pytest.mark.parametrize(
+    ("last", "kinds"), [(1, ("loses acknowledged entries",)), (3, ())], ids=["overtaken", "longer"]
+)
+def test_log_that_shrinks_for_an_overtaken_request_is_suspected(last, kinds):
+    trial = FakeTrial(durable=False)
+    trial.vote(0, 1, 1)
+    trial.offer(0, "a", 1, 1)
+    trial.append(0, 1, 1, entries="1a 1b")
+    trial.journal.saved(1, 1, bytes(50), b"")
+    request = trial.send(0, 1, appending(0, 1, entries=" ".join(["1a", "1b", "1c"][:last])), PlainReply)
+    trial.arrive(request)
+    trial.journal.saved(1, 1, bytes(40), b"")
+    trial.answer(request, PlainReply(1, True))
+    assert explain_raft(trial).kinds == kinds
+    assert not effects_on_the_verdict(trial)
+
+
+def test_claim_in_getstate_without_a_majority_is_suspected():
+    trial = FakeTrial()
+    for voter in (1, 2):
+        trial.call(0, voter, RequestVoteArgs(1, 0), RequestVoteReply(1, False))
+    trial.state(0, 1, True)
+    (cause,) = explain_raft(trial).causes
+    assert cause.startswith("server 0 said in GetState that it leads term 1")
+    assert not effects_on_the_verdict(trial)
+
+
+def test_leader_without_a_majority_is_asked_about_a_late_vote():
+    trial = FakeTrial(durable=False)
+    late = trial.send(0, 1, RequestVoteArgs(1, 0), RequestVoteReply)
+    trial.arrive(late)
+    for voter in (1, 2):
+        trial.send(0, voter, RequestVoteArgs(2, 0), RequestVoteReply)
+    trial.answer(late, RequestVoteReply(1, True))
+    trial.append(0, 1, 2)
+    (cause,) = explain_raft(trial).causes
+    assert re.fullmatch(r"the paper forbids this: .*: did it count the vote for term 1 that arrived at \S+ s\?", cause)
+
+
+# --- no false statements ---
+
+
+def test_follower_whose_start_returns_a_wrong_term_is_not_said_to_lead():
+    trial = FakeTrial()
+    trial.state(1, 1, False)
+    trial.offer(1, "x", 1, 0)
+    (cause,) = explain_raft(trial).causes
+    assert cause.endswith("but the server was in term 1")
+
+
+@pytest.mark.parametrize("virtual", [True, False])
+@pytest.mark.parametrize("is_deposed", [True, False])
+def test_leader_that_a_reply_has_deposed_may_ask_for_votes(is_deposed, virtual):
+    trial = FakeTrial(virtual=virtual)
+    trial.step = 0.001
+    trial.vote(0, 1, 1)
+    for _ in range(6):
+        trial.now += 0.1
+        trial.append(0, 1, 1)
+    if is_deposed:
+        trial.call(0, 2, appending(0, 1), PlainReply(2, False), saves=False)
+    trial.now += 0.2
+    trial.send(0, 1, RequestVoteArgs(3 if is_deposed else 2, 0), RequestVoteReply)
+    assert explain_raft(trial).kinds == (() if is_deposed else ("needless election",))
+    assert bool(effects_on_the_verdict(trial)) == (virtual and not is_deposed)
+
+
+@pytest.mark.parametrize(
+    ("method", "said"),
+    [
+        ("RequestVotes", r"the Call at myraft\.py:\d+ is not reached, because no line calls or starts ticker"),
+        ("request_vote", r"the Call at myraft\.py:\d+ is not reached, because no line calls or starts ticker"),
+        ("Canvass", r"s: which line makes that Call, and is it reached\?$"),
+    ],
+)
+def test_call_is_found_under_each_name_that_the_rules_accept(tmp_path, method, said):
+    source = re.sub(r"\bRequestVote\b", method, (REPOSITORY / "raft/raft.py").read_text())
+    (tmp_path / "myraft.py").write_text(source.replace('        self.go("ticker", self.ticker)\n', ""))
+    (cause,) = diagnose(tmp_path / "myraft.py", "TestInitialElection2A", seed=1).causes
+    assert re.search(said, cause), cause

@@ -1,0 +1,120 @@
+"""Tests that code which looks suspicious and changes nothing does not change the explanation of a failure."""
+
+from __future__ import annotations
+
+import ast
+import re
+import shutil
+import threading
+from contextlib import chdir
+from random import Random
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.trials.evidence import explain
+from labrun.trials.trial_run import LabTest
+from labrun.trials.world_trial import no_output
+from support.decoys import write_with_decoys
+from support.paths import SOLUTIONS
+from support.solutions import solutions
+from support.virtual_trials import trial_of
+
+
+@pytest.fixture(autouse=True)
+def _quiet(monkeypatch):
+    monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
+
+
+def explanation(raft, test, seed, *, recorded=True):
+    """Return the lines that explain a failure, with each line's text in place of its number; None after a pass."""
+    trial = trial_of(raft, test, paper=True, keep_journal=True)
+    trial.seed = seed
+    with chdir(raft.parent), no_output():
+        try:
+            trial.run()
+            return None
+        except Exception as e:
+            if recorded:
+                trial.record_changes(LabTest(), e)
+            found = explain(trial, [], e)
+    lines = [line.partition("  #")[0].strip() for line in raft.read_text().splitlines()]
+    place = re.compile(rf"(?:\S*[/\\]with(?:out)?[/\\])?{raft.name}:(\d+)")
+    return [place.sub(lambda at: f"<{lines[int(at[1]) - 1]}>", text) for text in (*found.facts, *found.causes)]
+
+
+def compare(folder, text, test, decoy_seed):
+    """Return the explanations of a Raft's first failure without and with decoys."""
+    plain, decoyed = folder / "without/myraft.py", folder / "with/myraft.py"
+    for raft in (plain, decoyed):
+        raft.parent.mkdir()
+        shutil.copy(SOLUTIONS / "student_mistakes/_plain.py", raft.parent)
+    plain.write_text(ast.unparse(ast.parse(text)))
+    seed, expected = next((seed, found) for seed in range(1, 9) if (found := explanation(plain, test, seed)))
+    write_with_decoys(text, decoyed, Random(decoy_seed), has_unused_function="no line calls" in str(expected))
+    return expected, explanation(decoyed, test, seed)
+
+
+MISTAKES = {  # a text of the reference Raft, its replacement, and a test
+    "no ticker": ('        self.go("ticker", self.ticker)\n', "", "TestInitialElection2A"),
+    "no applier": ('        self.go("applier", self.applier)\n', "", "TestBasicAgree2B"),
+    "no winner": ("if self.votes > len(self.peers) // 2:", "if self.votes > len(self.peers):", "TestInitialElection2A"),
+    "half is enough": ("if self.votes > len(self.peers) // 2:", "if self.votes >= 1:", "TestReElection2A"),
+    "no commit": ("self.commitIndex = majority\n", "self.commitIndex = 0\n", "TestBasicAgree2B"),
+    "an exception": ("self.commitIndex = majority\n", "self.commitIndex = self.log[9]\n", "TestBasicAgree2B"),
+    "no restoring": ("        self.readPersist()\n", "", "TestPersist12C"),
+}
+
+STUDENTS = sorted((SOLUTIONS / "student_mistakes").glob("*.py"))
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (2, 3))])
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_decoys_do_not_change_the_explanation(tmp_path, mistake, seed):
+    old, new, test = MISTAKES[mistake]
+    text = (REPOSITORY / "raft/raft.py").read_text()
+    assert text.count(old) == 1
+    expected, found = compare(tmp_path, text.replace(old, new), test, seed)
+    assert found == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "raft", [raft for raft in STUDENTS if "\nTest: " in raft.read_text()], ids=lambda raft: raft.stem
+)
+def test_decoys_do_not_change_the_explanation_of_a_students_mistake(tmp_path, raft):
+    text = raft.read_text()
+    expected, found = compare(tmp_path, text, re.search(r"^Test: (Test\w+)", text, re.MULTILINE)[1], 1)
+    assert found == expected
+
+
+def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
+    text = (REPOSITORY / "raft/raft.py").read_text()
+    start = '        self.go("ticker", self.ticker)\n'
+    (raft := tmp_path / "myraft.py").write_text(
+        text.replace(start, "        if self.me > 9:\n            time.sleep(300)\n")
+    )
+    assert not [line for line in explanation(raft, "TestInitialElection2A", 1) if "300" in line]
+    unrecorded = explanation(raft, "TestInitialElection2A", 1, recorded=False)
+    assert ["Does that line run?" in line for line in unrecorded if "300" in line] == [True]
+    assert any("no line calls or starts ticker" in line for line in unrecorded)
+
+
+def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
+    """The Raft has the same file name, and a condition on every line."""
+    service = shutil.copytree(REPOSITORY / "kvraft", tmp_path / "kv")
+    text, count = re.subn(r"if op\.Number <= ", "if op.Number <= 1 + ", (service / "server.py").read_text())
+    assert count == 1
+    (service / "server.py").write_text(text)
+    (raft := tmp_path / "mine/server.py").parent.mkdir()
+    future = "from __future__ import annotations\n"
+    conditions = "def unused(self):\n" + "    if self.ofTheRaft: pass\n" * 200
+    raft.write_text((REPOSITORY / "raft/raft.py").read_text().replace(future, future + conditions))
+    trial = trial_of(raft, "TestBasic3A")
+    trial.solutions = solutions(raft, service)
+    with no_output(), pytest.raises(AssertionError) as failed:
+        trial.run()
+    trial.record_changes(LabTest(), failed.value)
+    facts = "\n".join(explain(trial, [], failed.value).facts)
+    assert re.search(r"service \d  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
+    assert "ofTheRaft" not in facts

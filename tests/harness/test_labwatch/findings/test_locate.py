@@ -1,0 +1,471 @@
+"""Tests of the facts below a failure's message: for each kind of mistake, they lead to the faulty line."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from conftest import REPOSITORY, Lab
+from labgrade.results import grades
+from labgrade.results.texts import describe_test, repeat_on_windows
+from labrun.record import Cause
+from labrun.trials.evidence import explain
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.world_trial import no_output
+from labwatch.findings.explanation import Explanation
+from support.paths import SOLUTIONS
+from support.solutions import solutions
+
+MARK = "  # the mistake"
+OTHER_NAMES = {
+    "currentTerm": "epoch", "votedFor": "choice", "commitIndex": "safe", "lastApplied": "done", "nextIndex": "cursor",
+    "matchIndex": "known", "electionDue": "alarm", "role": "mode", "log": "tape",
+}  # fmt: skip
+
+
+def edit(file: Path, old: str, new: str) -> int:
+    """Replace a text in a file, and return the number of the line with MARK; 0 if there is none."""
+    source = file.read_text()
+    assert source.count(old) == 1
+    file.write_text(source.replace(old, new))
+    return next((n for n, line in enumerate(file.read_text().splitlines(), 1) if MARK in line), 0)
+
+
+def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
+    for seed in range(1, 9):
+        file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
+        trial = VirtualTrial(solutions(raft, service), file, test, seed, lambda line: None, paper=True)
+        try:
+            with no_output():
+                trial.run()
+        except Exception as e:
+            trial.record_changes(LabTest(), e)
+            found = explain(trial, [], e)
+            assert len(found.facts) <= 6
+            return found
+    pytest.fail("no trial fails")
+
+
+@pytest.fixture
+def raft(tmp_path: Path) -> Path:
+    return Path(shutil.copy(REPOSITORY / "raft/raft.py", tmp_path / "myraft.py"))
+
+
+MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fact; @ stands for the line with MARK
+    "a cleared vote": (
+        "            reply.Term = self.currentTerm\n            last =",
+        f"            self.votedFor = None{MARK}\n            reply.Term = self.currentTerm\n            last =",
+        "TestManyElections2A",
+        r"choice: \d -> None  in RequestVote \(@\)",
+    ),
+    "a refused vote": (
+        "(args.LastLogTerm, args.LastLogIndex) >= (self.term(last), last)  # section 5.4.1",
+        f"args.LastLogTerm >= self.term(last) and args.LastLogIndex >= last{MARK}",
+        "TestRejoin2B",
+        r"refused RequestVote\(.*LastLogTerm=\d+\) of server \d; `.*` was false, with .*; upToDate is at @",
+    ),
+    "a winner that does not lead": (
+        "if self.votes > len(self.peers) // 2:",
+        f"if self.votes > len(self.peers):{MARK}",
+        "TestInitialElection2A",
+        r"`votes > len\(peers\)` was false.*, with votes = 3, len\(peers\) = 3  in becomeLeaderIfElected \(@\)",
+    ),
+    "a block that is switched off": (
+        "if self.votes > len(self.peers) // 2:",
+        f"if False:{MARK}",
+        "TestInitialElection2A",
+        r"`False` was false.*  in becomeLeaderIfElected \(@\)",
+    ),
+    "refused entries": (
+        "elif prev > self.lastIndex():",
+        f"elif prev >= self.lastIndex():{MARK}",
+        "TestBasicAgree2B",
+        r"refused AppendEntries\(Term=1, LeaderId=\d, PrevLogIndex=0, .*`prev >= lastIndex\(\)` was true, with .*tape = .* \(@\)",
+    ),
+    "no commit": (
+        "if majority > self.commitIndex and self.term(majority) == self.currentTerm:",
+        f"if majority > self.commitIndex and self.term(majority) < self.currentTerm:{MARK}",
+        "TestBasicAgree2B",
+        r"was false each time since .* in advanceCommitIndex \(@\)",
+    ),
+    "an entry applied twice": (
+        "                    self.lastApplied = self.commitIndex\n",
+        f"                    self.lastApplied = self.commitIndex - (self.commitIndex == 2 and first == 2){MARK}\n"
+        "                    self.lastApplied += first == 3\n",
+        "TestSnapshotBasic2D",
+        r"thread 'server \d applier' put entry \d+ on applyCh  in applier .*\n.*put entry \d+ on applyCh",
+    ),
+    "a thread whose target is put": (
+        "                self.applyCh.put(message)\n",
+        f"                self.go('courier', self.applyCh.put, message){MARK}\n",
+        "TestSnapshotBasic2D",
+        r"courier' put entry \d+ on applyCh; the thread was started in go .* from applier \(@\)",
+    ),
+    "removed entries": (
+        "            reply.Success = True\n",
+        "            reply.Success = True\n            if prev + len(entries) < self.lastIndex():\n"
+        f"                self.setFrom(prev + len(entries) + 1, []){MARK}\n",
+        "TestUnreliableAgree2C",
+        r"tape: \d+ -> \d+ items, removes .*  in setFrom .* from AppendEntries \(@\)(.*\n)+.*got AppendEntries",
+    ),
+    "a lost term": (
+        "self.currentTerm = d.Decode(int)",
+        f"self.currentTerm = d.Decode(int) - 1{MARK}",
+        "TestPersist12C",
+        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved for the last time .*epoch = 0 at the restart .*kept epoch = 0 as",
+    ),
+    "a snapshot without its data": (
+        "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
+        "SnapshotValid=True, Snapshot=b'?', SnapshotTerm=term, SnapshotIndex=index",
+        "TestSnapshotInit2D",
+        r"(?s)snapshotToApply: None -> ApplyMsg.* in InstallSnapshot .*put a snapshot up to index 9 on applyCh",
+    ),
+    "one list in two fields": (
+        "            self.matchIndex = [0] * len(self.peers)\n",
+        f"            self.matchIndex = self.nextIndex{MARK}\n",
+        "TestFailAgree2B",
+        r"cursor and known are one object  in becomeLeaderIfElected \(@\)",
+    ),
+    "a predicate that stays false": (
+        "                while not (self.killed() or self.snapshotToApply or self.lastApplied < self.commitIndex):\n"
+        "                    self.applying.wait()\n",
+        f"                self.applying.wait_for(lambda: self.killed() or self.lastApplied > self.commitIndex){MARK}\n",
+        "TestBasicAgree2B",
+        r"`killed\(\) or done > safe` was false, with .* \(@\)",
+    ),
+    "a thread that never stops sending": (
+        "more = progress and self.nextIndex[peer] <= self.lastIndex()",
+        f"more = progress and time.sleep(0.005) is None{MARK}",
+        "TestCount2B",
+        r"(?s)`more` was true; more is at @.*had sent \d+ AppendEntries from here since .* in send ",
+    ),
+    "too many threads that send": (
+        "            self.advanceCommitIndex()  # at once in a cluster of one server\n",
+        f"            for _ in range(3):\n                self.broadcast(){MARK}\n",
+        "TestCount2B",
+        r"had started \d+ threads for AppendEntries  in go .* from broadcast ",
+    ),
+    "entries that are sent twice": (
+        "                if not self.sender[peer]:",
+        f"                self.go('again', self.replicate, peer){MARK}\n                if not self.sender[peer]:",
+        "TestRPCBytes2B",
+        r"had started \d+ threads for AppendEntries  in go .* from Start \(@\)",
+    ),
+    "a wait in a helper": (
+        "    def applier(self) -> None:\n",
+        "    def ready(self):\n        with self.mu:\n"
+        f"            self.applying.wait_for(lambda: self.killed() or self.snapshotToApply){MARK}\n"
+        "            return self.snapshotToApply\n\n"
+        "    def applier(self):\n        while message := self.ready():\n            self.applyCh.put(message)\n\n"
+        "    def unused(self) -> None:\n",
+        "TestBasicAgree2B",
+        r"`killed\(\) or snapshotToApply` was false when it was last tested, .* in ready \(@\)",
+    ),
+    "a wait that returns at once": (
+        "due = self.heartbeatDue if self.role == LEADER else self.electionDue",
+        f"due = self.electionDue{MARK}",
+        "TestFailNoAgree2B",
+        r"has a wait with the timeout `max\(0.0, due - time.monotonic\(\)\)`; due is at @",
+    ),
+    "a missing assignment": (
+        "        self.role = CANDIDATE\n",
+        "",
+        "TestInitialElection2A",
+        r"mode = 'follower' at the start, and still at .*; the field is written in becomeLeaderIfElected .*, stepDown",
+    ),
+    "a missing notification": (
+        "            self.commitIndex = majority\n            self.applying.notify()\n",
+        "            self.commitIndex = majority\n",
+        "TestBasicAgree2B",
+        r"began to wait in applying.wait  in applier .*\n.*safe: 0 -> 1  in advanceCommitIndex ",
+    ),
+    "a stale copy of the log": (
+        "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",
+        "[LogEntry(term)]\n",
+        "TestSnapshotInit2D",
+        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*saved for the last time",
+    ),
+    "a weak check of the previous entry": (
+        "elif self.term(prev) != args.PrevLogTerm:",
+        f"elif args.PrevLogTerm < 0:{MARK}",
+        "TestRejoin2B",
+        r"got AppendEntries.*`args.PrevLogTerm < 0` was false, with args.PrevLogTerm = \d+  in AppendEntries \(@\)",
+    ),
+    "an index that decreases": (
+        "                self.commitIndex = min(args.LeaderCommit, lastNew)\n",
+        "                self.commitIndex = min(args.LeaderCommit, lastNew)\n                self.applying.notify()\n"
+        f"            elif self.lastApplied > self.lastIncludedIndex > 0:{MARK}\n"
+        "                self.commitIndex = index = self.lastIncludedIndex\n"
+        "                data = self.persister.ReadSnapshot()\n"
+        "                self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)\n",
+        "TestSnapshotBasic2D",
+        r"`done > lastIncludedIndex > 0` was true, .* in AppendEntries \(@\)\n.*safe: \d+ -> \d+",
+    ),
+    "a wrong request": (
+        "self.entriesFrom(prev + 1), self.commitIndex",
+        "self.entriesFrom(prev), self.commitIndex",
+        "TestBasicAgree2B",
+        r"had the request AppendEntriesArgs.*; AppendEntriesArgs is built in entriesSender ",
+    ),
+    "a request without its last entry": (
+        "self.entriesFrom(prev + 1), self.commitIndex",
+        f"self.entriesFrom(prev + 1)[:-1], self.commitIndex{MARK}",
+        "TestBasicAgree2B",
+        r"built AppendEntries\(Term=1, .*PrevLogIndex=0, .*\) for server \d.*  in entriesSender ",
+    ),
+    "a case that forgets followers": (
+        "    def ticker(self) -> None:\n",
+        "    def ticker(self):\n        while not self.killed():\n            time.sleep(0.05)\n            match self.role:\n"
+        f"                case 'candidate' if time.monotonic() > self.electionDue:{MARK}\n"
+        "                    self.startElection()\n\n    def unused(self) -> None:\n",
+        "TestInitialElection2A",
+        r"`mode == 'candidate' and .*` was false each time since .*, with mode = 'follower'.*  in ticker \(@\)",
+    ),
+    "a wrong answer of GetState": (
+        "return self.currentTerm, self.role == LEADER",
+        f"return self.currentTerm, self.role != LEADER{MARK}",
+        "TestInitialElection2A",
+        r"returned, with .*mode = 'follower'.*  in GetState \(@\)",
+    ),
+    "a field that does not exist yet": (
+        "            self.role = LEADER\n",
+        "            self.wins += 1\n            self.role = LEADER\n",
+        "TestInitialElection2A",
+        r"had no field wins yet",
+    ),
+    "an exception": (
+        "if i > self.lastIndex() or self.term(i) != entry.Term:",
+        f"if self.term(i) != entry.Term:{MARK}",
+        "TestBasicAgree2B",
+        r"raised the exception, with index = 1  in term .* from AppendEntries \(@\)\n.*had .*tape = \[LogEntry.*epoch = 1.*\n"
+        r".*had the request AppendEntriesArgs\(Term=1, ",
+    ),
+}
+
+
+SLOW = (
+    "removed entries",
+    "a cleared vote",
+    "a refused vote",
+    "a wait that returns at once",
+    "a request without its last entry",
+)
+
+
+@pytest.mark.parametrize(
+    "mistake", [pytest.param(name, marks=pytest.mark.slow) if name in SLOW else name for name in MISTAKES]
+)
+def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
+    old, new, test, fact = MISTAKES[mistake]
+    number = edit(raft, old, new)
+    raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
+    facts = explain_first_failure(raft, test).facts
+    assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
+
+
+STYLE_MISTAKES = {  # a style of Raft, and then as in MISTAKES
+    "a handler in an event loop": (
+        "events.py",
+        "if prev > self.last() or (prev >= self.state.Base and self.term(prev) != args.PrevLogTerm):",
+        f"if prev >= self.last():{MARK}",
+        "TestBasicAgree2B",
+        r"refused AppendEntries.*`prev >= last\(\)` was true, with prev = 0, last\(\) = 0.* in onAppendEntries \(@\)",
+    ),
+    "a message that another thread puts": (
+        "events.py",
+        "Command=entry.Command, CommandIndex=i))",
+        f"Command=entry.Command, CommandIndex=1)){MARK}",
+        "TestBasicAgree2B",
+        r"built ApplyMsg\(.*CommandIndex=1\)  in commit \(@\)",
+    ),
+    "a condition behind the one that fails": (
+        "events.py",
+        'self.role == "candidate" and self.state.CurrentTerm == args.Term:',
+        f'self.role != "candidate":{MARK}',
+        "TestInitialElection2A",
+        r"`reply.VoteGranted and role != 'candidate'` was false.* in onVote \(@\)",
+    ),
+    "a condition that is no longer tested": (
+        "pool.py",
+        "if entry.Term == self.term and have >= self.majority:",
+        f"if entry.Term != self.term and have >= self.majority:{MARK}",
+        "TestBasicAgree2B",
+        r"was false.*, with entry.Term = 1, term = 1.* in advance \(@\)",
+    ),
+}
+
+
+@pytest.mark.parametrize("mistake", STYLE_MISTAKES)
+def test_facts_name_the_line_in_other_styles(tmp_path: Path, mistake: str) -> None:
+    style, old, new, test, fact = STYLE_MISTAKES[mistake]
+    raft = Path(shutil.copy(SOLUTIONS / "styles" / style, tmp_path / "myraft.py"))
+    number = edit(raft, old, new)
+    facts = "\n".join(explain_first_failure(raft, test).facts)
+    assert re.search(fact.replace("@", rf"myraft\.py:{number}"), facts), facts
+
+
+def test_facts_are_about_the_server_that_the_cause_names(raft: Path) -> None:
+    edit(raft, "if self.votes > len(self.peers) // 2:", "if self.votes > len(self.peers):")
+    found = explain_first_failure(raft, "TestInitialElection2A")
+    assert {fact.split("  ")[1] for fact in found.facts} == {re.match(r"server \d", found.causes[0])[0]}
+
+
+def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
+    helpers = "    def has(self, i):\n        return self.term(i)\n\n    def ticker("
+    edit(raft, "    def ticker(", helpers)
+    number = edit(
+        raft, "if i > self.lastIndex() or self.term(i) != entry.Term:", f"if self.has(i) != entry.Term:{MARK}"
+    )
+    facts = "\n".join(explain_first_failure(raft, "TestBasicAgree2B").facts)
+    assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
+
+
+def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Path) -> None:
+    decorator = "def locked(method):\n    def wrapper(self):\n        with self.mu:\n            return method(self)\n"
+    edit(raft, "class Raft:", f"{decorator}    return wrapper\n\n\nclass Raft:")
+    edit(raft, "    def GetState(", "    @locked\n    def GetState(self):\n        return 0, False\n\n    def unused(")
+    number = edit(raft, "        self.role = CANDIDATE\n", f"        self.GetState(){MARK}\n")
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", raft, "--sim", "--seed", "1")
+    result.stdout.fnmatch_lines(
+        ["*GetState has not returned*", f"*waits at myraft.py:{number}, in Raft.startElection*"]
+    )
+    assert "wrapper" not in result.stdout.str()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "test", "cause"),
+    [
+        (
+            "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
+            "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
+            "TestManyElections2A",
+            r"reads `peer` when it runs",
+        ),
+        ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"was saved as None: write `Decode\(int \| None\)`"),
+        (
+            "        self.electionDue = time.monotonic() + random.uniform(*ELECTION_TIMEOUT)\n\n",
+            "        self.electionDue = time.monotonic() + 1\n        threading.Timer(random.uniform(0.3, 0.6), self.expire).start()\n\n"
+            "    def expire(self):\n        with self.mu:\n            if self.role != LEADER and not self.killed():\n"
+            "                self.startElection()\n\n",
+            "TestInitialElection2A",
+            r"started 6 elections within .* resetElectionTimer \(myraft.py:\d+\) starts a Timer, and no line cancels one",
+        ),
+    ],
+    ids=["comprehension", "None", "Timers"],
+)  # fmt: skip
+def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
+    edit(raft, old, new)
+    edit(raft, "e.Encode(self.votedFor)", "e.Encode(None)" if "None" in old else "e.Encode(self.votedFor)")
+    (found,) = explain_first_failure(raft, test).causes
+    assert re.search(cause, found)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "test", "said"),
+    [
+        (
+            "Op(args.Op, args.Key, args.Value, args.Client, args.Number))",
+            f"Op(args.Op, args.Key, '', args.Client, args.Number)){MARK}",
+            "TestBasic3A",
+            r"(?s)passed <Op Append 0 \d+ \d+> to Start, .* from PutAppend \(@\).* which lacks the operation's key or value",
+        ),
+        (
+            "if op.Number <= self.done.get(op.Client, 0):",
+            f"if op.Number < self.done.get(op.Client, 0):{MARK}",
+            "TestUnreliable3A",
+            r"data\['\d'\] now contains 'x \d+ \d+ y' 2 times  in execute",
+        ),
+        (
+            "            self.done[op.Client] = op.Number\n",
+            "            self.tries = getattr(self, 'tries', 0) + 1\n"
+            f"            if self.tries != 3:{MARK}\n                self.done[op.Client] = op.Number\n",
+            "TestBasic3A",
+            r"(?s)`tries != 3` was false.* in execute \(@\).*`op.Number <= done.get\(op.Client, 0\)` was false",
+        ),
+        (
+            "self.data = d.Decode(dict[str, str])",
+            f"self.data = dict.fromkeys(d.Decode(dict[str, str]), ''){MARK}",
+            "TestSnapshotRecover3B",
+            r"data\['0'\] no longer contains .* after the restart  in restore \(@\)",
+        ),
+        (
+            "self.done: dict[int, int] = {}",
+            f"self.done = globals().setdefault('DONE', {{}}){MARK}",
+            "TestBasic3A",
+            r"service 1  done is the same object as done of service 0  in __init__ \(@\)",
+        ),
+    ],
+    ids=["a command without its value", "executed twice", "not remembered", "lost in a restart", "a shared table"],
+)
+def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
+    for name in ("server.py", "client.py", "common.py"):
+        shutil.copy(REPOSITORY / "kvraft" / name, tmp_path)
+    number = edit(tmp_path / "server.py", old, new)
+    found = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
+    output = "\n".join([*found.facts, *found.causes])
+    assert re.search(said.replace("@", rf"server\.py:{number}"), output), output
+    assert "without passing it to Start" not in output
+
+
+def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
+    result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(
+        ["*the paper forbids this: *", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"]
+    )
+
+
+@pytest.mark.slow
+def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
+    result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
+    result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"])
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="--isolate needs fork")
+def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
+    lab.variant("    def ticker(self):\n        pass\n")
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--isolate")
+    result.stdout.fnmatch_lines(["*run this test with --sim --trials 20, and without --isolate", "*likely cause: *?*"])
+
+
+@pytest.mark.parametrize(
+    ("options", "cause", "advice"),
+    [
+        ("-k T --isolate --sim", "lab", "remove --isolate and add --trials 20"),
+        ("-k T --isolate", "died", "remove --isolate and add --sim --trials 20"),
+        ("-k T", "lab", "add --sim --trials 20"),
+        ("-k T --sim", "paper", "run this command"),
+        ("--hunt 20x --isolate", "lab", "remove --isolate"),
+        ("-k T --isolate --sim", "import", ""),
+        ("-k T --isolate --sim", "", ""),  # a stored failure without a cause
+    ],
+)
+def test_graded_failure_says_how_to_get_a_recording(options: str, cause: Cause, advice: str) -> None:
+    failure = grades.Failure("no leader", [1], f"pytest {options} --seed 1", cause=cause)
+    lines = describe_test(SimpleNamespace(passed=0, trials=1, failures=[failure]), "all")
+    after_command = lines[lines.index(f"    repeat with: {failure.repeat}") + 1 :]
+    after_command = [line for line in after_command if "on Windows: " not in line]
+    assert after_command == [f"    To see which lines changed your servers' fields, {advice}."] * bool(advice)
+
+
+@pytest.mark.parametrize(
+    ("repeat", "on_windows"),
+    [
+        ("pytest -k T --isolate --sim --seed 1", "pytest -k T --sim --seed 1 --trials 20 -x"),
+        ("pytest -k T --race --isolate --seed 1", "pytest -k T --race --seed 1 --trials 20 -x"),
+        ('pytest --raft "my raft.py" --isolate --seed 1', 'pytest --raft "my raft.py" --seed 1'),
+        ("pytest --raft 'done!.py' --hunt 7x", 'pytest --raft "done!.py" --hunt 7x'),  # cmd.exe has no single quotes
+        ("pytest -m 2B --hunt 7x --seed 1", ""),
+        ('pytest --raft "a very long na...', ""),
+        ("", ""),
+    ],
+)
+def test_graded_failure_has_a_command_for_windows(repeat: str, on_windows: str) -> None:
+    assert repeat_on_windows(grades.Failure("no leader", [1], repeat)) == on_windows

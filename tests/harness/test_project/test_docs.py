@@ -1,0 +1,179 @@
+"""Tests of README.md and docs/: commands run, names exist, and numbers agree with the code."""
+
+from __future__ import annotations
+
+import importlib
+import io
+import re
+import shlex
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import labgob
+from conftest import REPOSITORY
+from labgrade.__main__ import _parser
+from labgrade.base import policy
+from labgrade.base.paths import GALLERY
+from labgrade.base.policy import Grading
+from labgrade.commands.gallery import bugs
+from labrpc.harness.cluster import KILL_PATIENCE
+from labrun import TESTS
+from labrun.command_line import options
+from labrun.scoring import POINTS
+from raft.raft import LogEntry
+from support.course.own_lab_example import write_example
+from support.fork_server import run_module
+
+PAGES = {
+    page.name: page.read_text() for page in (REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md")))
+}
+ALL = "\n".join(PAGES.values())
+FLAT = " ".join(ALL.split())
+
+HALF = (GALLERY / "half_the_votes_are_enough.py").read_text()
+ONE_WRONG_LINE = (REPOSITORY / "raft/raft.py").read_text().replace("self.votes > len", "self.votes >= len")
+RACY = """
+import raft.raft as base
+
+class Raft(base.Raft):
+    def GetState(self):
+        return self.currentTerm, self.role == base.LEADER
+
+def Make(peers, me, persister, applyCh):
+    rf = Raft(peers, me, persister, applyCh)
+    rf.boot()
+    return rf
+"""
+
+
+def blocks(page: str, language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", PAGES[page], re.MULTILINE | re.DOTALL)
+
+
+def without_line_numbers(text: str) -> str:
+    return re.sub(r"(\.py:)\d+", r"\1N", text)
+
+
+def examples() -> list[Any]:
+    """Return each `$ command` of the pages with the output shown below it. `...` stands for omitted lines."""
+    return [
+        pytest.param(page, *example.partition("\n")[::2], id=f"{page}-{example.partition(chr(10))[0][2:50]}")
+        for page in PAGES
+        for example in blocks(page, "console")
+    ]
+
+
+@pytest.mark.parametrize(("page", "command", "output"), examples())
+def test_console_example_prints_the_documented_output(
+    page: str, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "skeleton.py").write_text((REPOSITORY / "raft/skeleton.py").read_text())
+    (tmp_path / "myraft.py").write_text({"races.md": RACY, "README.md": ONE_WRONG_LINE}.get(page, HALF))
+    if page == "own-lab.md":
+        write_example(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+    run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
+    printed = run.stdout + run.stderr
+    rest = without_line_numbers(printed)
+    for part in filter(None, map(str.strip, re.split(r"\.\.\.$", without_line_numbers(output), flags=re.MULTILINE))):
+        assert part in rest, f"{page} shows {part!r}, but the command printed:\n{printed}"
+        rest = rest.partition(part)[2]
+
+
+def test_documented_options_exist() -> None:
+    known = set(options.OPTIONS)
+    for command in ("labgrade", "tests/harness/tools/mutation"):
+        known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
+    known |= {"--help", "--markers", "--junitxml", "--no-summary", "--dist", "--timeout-method"}  # of pytest
+    assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
+
+
+def test_documented_labgrade_commands_are_valid() -> None:
+    commands = re.findall(r"python -m labgrade ([^`\n#]+)", ALL)
+    assert {command.split()[0] for command in commands} >= {"grade", "explain", "handout", "gallery", "gradescope"}
+    for command in commands:
+        if "--help" not in command and len(command.split()) > 1:
+            _parser().parse_args(shlex.split(command.replace("[TEST]", "TEST")))
+
+
+def test_links_between_pages_are_valid() -> None:
+    for page, text in PAGES.items():
+        folder = REPOSITORY if page == "README.md" else REPOSITORY / "docs"
+        for target in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", text):
+            assert (folder / target).exists(), f"{page} links to {target}"
+
+
+def test_documented_files_exist() -> None:
+    for name in re.findall(r"`((?:lab\w+|raft|kvraft|shard\w+|tests)/[\w/.-]*)`", ALL):
+        assert (REPOSITORY / name).exists(), name
+
+
+def test_readme_lists_every_page() -> None:
+    assert set(re.findall(r"\(docs/([\w-]+\.md)\)", PAGES["README.md"])) == PAGES.keys() - {"README.md"}
+
+
+def test_documented_modules_have_a_docstring() -> None:
+    modules = re.findall(r"python -m pydoc ([\w.]+)", ALL)
+    assert modules
+    for module in modules:
+        assert importlib.import_module(module).__doc__
+
+
+def test_documented_policy_is_valid_and_complete(tmp_path: Path) -> None:
+    (example,) = blocks("grading.md", "toml")
+    (tmp_path / "policy.toml").write_text(example)
+    grading = policy.read(tmp_path / "policy.toml")
+    assert (grading.trials, grading.mode) == (50, "sim")
+    assert f"# {POINTS:g} for the others" in example
+    section = PAGES["grading.md"].partition("## The policy")[2].partition("\n## ")[0]
+    described = set(re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE))
+    undocumented = {"seed", "memory_in_all", "trusted", "solution_outlines"}  # set by options, or by the grader
+    assert described == set(Grading.__dataclass_fields__) - undocumented
+
+
+def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
+    (example,) = blocks("handouts.md", "python")
+    pytester.makepyfile(test_mine=example)
+    command = [sys.executable, "-m", "pytest", "-m", "2B", "--sim", "--raft", f"{REPOSITORY}/raft/raft.py"]
+    result = pytester.run(*command, "--strict-markers", "test_mine.py", timeout=60)
+    result.assert_outcomes(passed=1)
+    assert "Warning" not in result.stdout.str()
+
+
+def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
+    (example,) = blocks("hunting.md", "python")
+    pytester.makepyfile(test_scenario=example)
+    half = GALLERY / "half_the_votes_are_enough.py"
+    result = pytester.run(sys.executable, "-m", "pytest", "--raft", str(half), timeout=60)
+    result.assert_outcomes(failed=1)
+
+
+def test_documented_numbers_match_the_code() -> None:
+    assert f"--hunt` | for {options.DEFAULT_AMOUNT} s" in ALL
+    assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
+    tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[234]?.py"))]
+    assert f"{sum(map(len, tests[:4]))} fixed tests" in FLAT
+    assert re.findall(r"^\| [234][A-D] \|.*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
+        str(len(t)) for t in tests
+    ]
+
+
+def test_documented_size_of_saved_log_is_correct() -> None:
+    def size(entries: int) -> int:
+        w = io.BytesIO()
+        e = labgob.NewEncoder(w)
+        values: list[Any] = [7, 1, [LogEntry(7, 2**62 + i) for i in range(entries)], 9, 7]
+        for value in values:
+            e.Encode(value)
+        return len(w.getvalue())
+
+    assert f"| {size(0)} + {size(1) - size(0)} |" in PAGES["go.md"]
+
+
+def test_mistakes_compared_with_go_are_in_the_gallery() -> None:
+    named = re.findall(r"^\| `(\w+)` \| Test", PAGES["go.md"], re.MULTILINE)
+    assert len(named) == 5
+    assert set(named) <= {bug.name for bug in bugs()}

@@ -1,0 +1,268 @@
+"""Tests of the rules for imports and for labs in docs/architecture.md, and that a wheel contains every package."""
+
+from __future__ import annotations
+
+import ast
+import graphlib
+import re
+import tomllib
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labrun.catalog import LABS, PARTS, PIECES
+
+LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
+
+FOLDERS = {
+    "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
+    "labwatch": [
+        "messages journal stored_journal trial_model",
+        "source",
+        "state",
+        "findings",
+        "groups",
+        "views",
+        "detectors picture",
+        "grouped_trial",
+    ],
+    "labrun": [
+        "home trial_id",
+        "labs",
+        "check_python code_origin cores lab_files library_folders moved_modules",
+        "mistakes record report scoring tally trials_table version",
+        "solution",
+        "command_line watchers",
+        "trials",
+        "hunt isolated",
+        "items tools_of_labs",
+        "worker",
+        "check",
+        "plugin",
+    ],
+    "labrun.isolated": ["protocol", "server judge"],
+    "labrun.labs.lab2": [
+        "apply_messages",
+        "model",
+        "variables",
+        "places narrator",
+        "steps",
+        "rules diagnoses hunt isolated",
+    ],
+    "labgrade": [
+        "worker",
+        "base",
+        "sandbox platforms",
+        "submissions",
+        "students",
+        "store",
+        "running results handout",
+        "commands",
+        "autograder plugin",
+    ],
+}
+"""The folders and modules of a package, in levels. A folder imports only from lower levels."""
+
+FREE = {"__init__", "__main__", "released_names"}  # may import from any folder of their package
+MAX_MODULES = 20  # in a folder
+
+
+def module_name(file: Path) -> str:
+    return ".".join(file.relative_to(REPOSITORY).with_suffix("").parts).removesuffix(".__init__")
+
+
+FILES = {module_name(file): file for package in LAYERS for file in sorted((REPOSITORY / package).rglob("*.py"))}
+PACKAGES = {module for module, file in FILES.items() if file.name == "__init__.py"}
+
+
+def imported_by(module: str) -> Iterator[str]:
+    """Yield the modules that a module imports anywhere, also in functions and only for annotations."""
+    for node in ast.walk(ast.parse(FILES[module].read_bytes())):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module:
+            for name in (f"{node.module}.{alias.name}" for alias in node.names):
+                yield name if name in FILES else node.module
+
+
+IMPORTS = {module: set(imported_by(module)) for module in FILES}
+IMPORTS["labrun.catalog.record"] = set()  # its annotations name the types of a lab's tools, which it never imports
+
+LAB_FOLDERS = [f"labrun.labs.{lab.name.replace(' ', '').rstrip('AB')}" for lab in LABS]  # lab 4 has two records
+LAB_PLACES = (*LAB_FOLDERS, *(lab.package for lab in LABS))
+ALIASES = ("moved_modules", "released_names", "old_releases")  # the modules that keep released names and data working
+WORDS_OF_LABS = re.compile(
+    "|".join(
+        [
+            *(rf"(?<![0-9]){part}\b|{re.escape(PARTS[part].file)}" for part in PARTS),
+            *(
+                rf"(?<!\w){entry.name}(?![\w ])|(?<= ){entry.name}\b"
+                for piece in PIECES
+                for entry in piece.entry_points
+            ),
+            *(rf"^{lab.package}$|(?<![\w-]){lab.package}[./]\w|{re.escape(lab.subject.option)}\b" for lab in LABS),
+            *map(re.escape, LAB_FOLDERS),
+        ]
+    )
+)
+"""The parts, entry points, packages and options of the labs. A sentence may begin with the verb "Make"."""
+
+
+def lies_in(module: str, packages) -> bool:
+    return any(f"{module}.".startswith(f"{package}.") for package in packages)
+
+
+def words_in_code(source: str | bytes) -> Iterator[str]:
+    """Yield the imports, names and strings of a module, without its comments and docstrings."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        match node:
+            case ast.ImportFrom(module=str(module)):
+                yield from (f"{module}.{alias.name}" for alias in node.names)
+            case ast.Name(id=word) | ast.Attribute(attr=word) | ast.alias(name=word):
+                yield word
+            case ast.Constant(value=str(text)) if node not in docstrings:
+                yield text
+            case ast.Constant(value=bytes(data)):
+                yield data.decode("latin-1")
+
+
+def test_only_its_own_places_name_a_lab() -> None:
+    machinery = [m for m in FILES if not lies_in(m, LAB_PLACES) and m != "labrun.labs" and not m.endswith(ALIASES)]
+    named = [
+        f"{module}: {word[:80]}"
+        for module in machinery
+        for word in words_in_code(FILES[module].read_bytes())
+        if WORDS_OF_LABS.search(word)
+    ]
+    assert not named
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "import kvraft",
+        "from raft.config import Config",
+        "from labrun.catalog import lab3",
+        "module.MakeClerk",
+        "getattr(module, 'Make')",
+        "f'{name} offers no Make'",
+        "part == '2C'",
+        "HOME / 'raft/raft.py'",
+        "['--service', folder]",
+    ],
+)
+def test_each_way_to_name_a_lab_is_noticed(code: str) -> None:
+    assert any(map(WORDS_OF_LABS.search, words_in_code(code)))
+
+
+def test_lab_uses_only_the_labs_before_it() -> None:
+    for place, folder in enumerate(LAB_FOLDERS):
+        later = [
+            name
+            for other, lab in zip(LAB_FOLDERS[place:], LABS[place:], strict=True)
+            if other != folder
+            for name in (other, lab.package)
+        ]
+        own = [module for module in FILES if lies_in(module, [folder])]
+        assert not [(module, name) for module in own for name in IMPORTS[module] if lies_in(name, later)]
+
+
+def test_packages_import_only_those_above_them() -> None:
+    for module, imports in IMPORTS.items():
+        if module.endswith(".released_names"):  # an alias points to wherever the name is now
+            continue
+        package = module.partition(".")[0]
+        allowed = {package} if package == "labsim" else set(LAYERS[: LAYERS.index(package) + 1])
+        assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module
+
+
+def folder_of(module: str, package: str) -> str:
+    """Return the folder of a package that has a module. A lab's record lies low, and its tools build on the rest."""
+    if package == "labrun" and lies_in(module.rpartition(".")[0], LAB_FOLDERS):
+        return "tools_of_labs"
+    return module.removeprefix(f"{package}.").partition(".")[0]
+
+
+@pytest.mark.parametrize("package", FOLDERS)
+def test_folders_import_only_from_lower_levels(package: str) -> None:
+    levels = {name: level for level, names in enumerate(FOLDERS[package]) for name in names.split()}
+    inside = {module: folder_of(module, package) for module in FILES if module.startswith(f"{package}.")}
+    assert set(inside.values()) - FREE == set(levels)
+    upward = [
+        f"{module} imports {name}"
+        for module, folder in inside.items()
+        for name in IMPORTS[module] & inside.keys()
+        if FREE.isdisjoint([folder, inside[name]]) and inside[name] != folder
+        if levels[inside[name]] > levels[folder]
+        or (levels[inside[name]] == levels[folder] and f"{package}.{folder}" in PACKAGES)
+    ]
+    assert not upward
+
+
+def test_parts_of_the_harness_import_neither_config_nor_a_solution() -> None:
+    for module, imports in IMPORTS.items():
+        package, _, rest = module.partition(".")
+        if rest.startswith("_harness."):
+            above = {name for name in imports if name.startswith(f"{package}.") and "._harness" not in name}
+            assert above <= {f"{package}.api", "raft.persister"}, module
+
+
+def test_folders_are_small_and_say_what_they_contain() -> None:
+    files = [*FILES.values(), *(REPOSITORY / "tests/harness").rglob("*.py")]
+    for folder, count in Counter(file.parent for file in files if "solutions" not in file.parts).items():
+        assert count <= MAX_MODULES, folder
+        if folder.name not in ("harness", "broken"):
+            assert ast.get_docstring(ast.parse((folder / "__init__.py").read_bytes())), folder
+
+
+def test_modules_do_not_import_each_other_in_a_circle() -> None:
+    """A module may import its own package, which Python has imported before it in any case."""
+    graph = {
+        module: {name for name in imports if not f"{module}.".startswith(f"{name}.")}
+        for module, imports in IMPORTS.items()
+    }
+    graphlib.TopologicalSorter(graph).prepare()  # raises CycleError
+
+
+def test_one_module_imports_the_private_modules_of_pytest() -> None:
+    users = [module for module, imports in IMPORTS.items() if any(name.startswith("_pytest") for name in imports)]
+    assert users == ["labrun.command_line.pytest_internals"]
+
+
+def test_only_the_pages_of_the_grader_need_jinja2() -> None:
+    users = [module for module, imports in IMPORTS.items() if imports & {"jinja2", "markupsafe"}]
+    assert users == ["labgrade.results.pages.rendering"]
+
+
+def test_only_the_reader_of_gradescopes_export_needs_pyyaml() -> None:
+    assert [module for module, imports in IMPORTS.items() if "yaml" in imports] == ["labgrade.platforms.gradescope"]
+
+
+def test_wheel_gets_all_files_of_every_package() -> None:
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["setuptools"]
+    for package in LAYERS:
+        assert package in settings["packages"]
+        assert settings["package-data"][package] == ["**"]
+
+
+def test_handout_gets_the_conftest_of_the_repository() -> None:
+    template = REPOSITORY / "labgrade/handout/templates/conftest.py.in"
+    assert template.read_text() == (REPOSITORY / "conftest.py").read_text()
+
+
+def test_two_modules_read_the_frames_of_other_threads() -> None:
+    """Their docstrings say how to do it without crashing Python. labsim cannot import the harness's module."""
+    readers = {module for module, file in FILES.items() if b"sys._current_frames(" in file.read_bytes()}
+    assert readers == {"labrpc.harness.stacks.frames", "labsim.scheduler.thread_dump"}
+
+
+def test_helpers_of_tests_lie_in_support_and_not_in_test_modules() -> None:
+    files = sorted((REPOSITORY / "tests/harness").rglob("*.py"))
+    modules = "|".join(file.stem for file in files if file.stem.startswith("test_"))
+    imports = re.compile(rf"^ *from (\w+\.)+({modules}) import", re.MULTILINE)
+    assert not [file.name for file in files if imports.search(file.read_text())]

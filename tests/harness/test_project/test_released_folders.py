@@ -1,0 +1,346 @@
+"""Folders that the released versions wrote. They were written by running the release, and reduced to the files that matter.
+
+For each release, `released/COMMIT.tar.xz` has a report, a handout and two gradings, in which ann's Raft is
+styles/ticker.py and bob's is BOB. `released/COMMIT-course.tar.xz` has a course: its policy, its submissions, and two
+gradings with isolated trials. Of each pair of gradings, one is finished, and the other was killed after a few of its
+trials.
+
+`released/e33de1a-rules.tar.xz` has a grading in which bob broke rules of the paper, and a handout with a policy.
+
+`released/3e1d70c-own-tests.tar.xz` has a course with tests of its own, one of them a method, and its finished grading; a
+report with a journal; and a student's folder with the caches of --check and of `--seed failed`.
+
+`released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
+COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
+them.
+"""
+
+from __future__ import annotations
+
+import base64
+import csv
+import json
+import re
+import shutil
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from labgrade.__main__ import main
+from labgrade.running import batch
+from labrun.check import results as check_results
+from labrun.record import from_line
+from labwatch.picture import page
+from support.course.instant_judge import judge_at_once
+from support.course.small_course import SmallCourse
+from support.fork_server import run_module
+from support.paths import SOLUTIONS
+from tools.public_names import RELEASES
+
+RELEASED = Path(__file__).with_name("released")
+TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
+PARTS_OF_TESTS = dict.fromkeys(TESTS, "2A")
+BOB = "def Make(*a):\n    return 1\n"
+
+
+@pytest.fixture(params=RELEASES)
+def released(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    return tmp_path
+
+
+def test_finished_grading_is_explained(released: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["status", str(released / "finished")]) == 0
+    assert "2 submissions" in capsys.readouterr().out
+    assert main(["explain", str(released / "finished"), "bob"]) == 0
+    told = capsys.readouterr().out
+    assert "bob: 0 of 30 points" in told
+    assert "Make must return a Raft with a method GetState" in told
+    (released / "class.csv").write_text("Name\nAnn\nBob\n")
+    assert main(["return", str(released / "finished"), "--roster", str(released / "class.csv")]) == 0
+    assert (released / "finished/scores.csv").read_text() == "Name,Score\nAnn,30\nBob,0\n"
+
+
+def test_interrupted_grading_is_continued_with_its_seed(released: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
+    shutil.copyfile(SOLUTIONS / "styles/ticker.py", released / "ann.py")
+    (released / "bob.py").write_text(BOB)
+    out = released / "interrupted"
+    assert main(["status", str(out)]) == 0
+    how = ["--sim", "--trials", "2", "--confirm", "0"]
+    assert main(["grade", f"{released}/ann.py", f"{released}/bob.py", "--out", str(out), *how]) == 0
+    whole = json.loads((out / "grades.json").read_text())
+    assert {grade["name"]: grade["score"] for grade in whole["submissions"]} == {"ann": 30, "bob": 0}
+    assert whole["settings"]["seed"] == 1
+
+
+@pytest.fixture(params=["79d03a1", "b7ef8d7"])
+def course(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
+    """The first of these releases confirmed two trials with three isolated ones. The second had `--confirm 1`."""
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
+    with tarfile.open(RELEASED / f"{request.param}-course.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    if request.param == "b7ef8d7":
+        course.write("policy.toml", Path("policy.toml").read_text() + "confirm = 1\n")
+    return course
+
+
+def runs() -> set[Path]:
+    return set(Path("out").glob("*/runs/*"))
+
+
+def old_scores() -> dict[str, float]:
+    return {g["name"]: g["score"] for g in json.loads(Path("finished/grades.json").read_text())["submissions"]}
+
+
+def test_finished_course_keeps_its_results(course: SmallCourse) -> None:
+    """In one of the courses, a submission is called roster.csv, as the grader's copy of the class list is now."""
+    shutil.copytree("finished", "out")
+    before = runs()
+    course.write("class.csv", "Name,ID\nAnn,1\nBob,2\nJane Doe,3\n")
+    course.run("return", "out", "--roster", "class.csv")
+    assert course.scores() == old_scores()
+    course.grade(files="subs/*")
+    assert (course.scores(), runs()) == (old_scores(), before)
+    assert course.upload() == {"Ann": "30", "Bob": "0", "Jane Doe": "15"}
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_and_isolated_trials_stay_separate_numbers(course: SmallCourse) -> None:
+    shutil.copytree("finished", "out")
+    course.grade(files="subs/*")
+    old, new = (
+        list(csv.DictReader(Path(out, "grades.csv").read_text("utf-8-sig").splitlines())) for out in ("finished", "out")
+    )
+    counts = [column for column in old[0] if column.startswith("Test")]
+    assert [[row[column] for column in counts] for row in new] == [[row[column] for column in counts] for row in old]
+    assert "5 of 5 trials passed" in course.run("explain", "out", "ann")
+
+
+@pytest.mark.parametrize("course", ["b7ef8d7"], indirect=True)
+def test_isolated_trials_repeat_the_trials_without_confirm(course: SmallCourse) -> None:
+    """Scripts for this release divide the two isolated numbers."""
+    course.grade("--confirm", "0", "--trials", "2", files="subs/*")
+    rows = {
+        row["submission"]: row for row in csv.DictReader(Path("out/grades.csv").read_text("utf-8-sig").splitlines())
+    }
+    for name, passed in (("ann", 2), ("bob", 0)):
+        test = course.grades()[name]["tests"][0]
+        for field, number in (("passed", passed), ("trials", 2), ("isolated_passed", passed), ("isolated_trials", 2)):
+            assert test[field] == int(rows[name][f"{test['test']} {field.replace('_', ' ')}"]) == number
+    assert "2 of 2 trials passed" in course.run("explain", "out", "ann")
+
+
+def test_interrupted_course_runs_only_what_is_missing(course: SmallCourse) -> None:
+    shutil.copytree("interrupted", "out")
+    before = runs()
+    assert re.search("; (1 of 4|2 of 3) submissions are done", course.run("status", "out"))  # as its release says
+    assert "left out of the files to upload, because trials are missing" in course.run("return", "out")
+    assert "earlier results" not in course.grade(files="subs/*")
+    assert course.scores() == old_scores()
+    assert before < runs()
+    assert not list(Path("out/bob/runs").glob("0002"))
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_trials_without_isolation_give_no_points_alone(course: SmallCourse) -> None:
+    """Ann has passed both trials in her own process, where she could forge them. Her isolated trials fail."""
+    shutil.copytree("interrupted", "out")
+    course.grade("--rule", "share", files="subs/ann.py")
+    (records,) = Path("out/ann/runs/0002").rglob("records.jsonl")
+    assert len(records.read_text().splitlines()) == 3 * len(TESTS)
+    records.write_text(records.read_text().replace('"passed"', '"failed"'))
+    course.run("return", "out")
+    assert course.scores()["ann"] == 0
+
+
+def test_finished_course_gets_more_trials_and_another_test(
+    course: SmallCourse, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree("finished", "out")
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS | {"TestBasicAgree2B": "2B"})
+    assert "earlier results" not in course.grade("--trials", "4", files="subs/*")
+    assert [(t["passed"], t["trials"]) for t in course.grades()["ann"]["tests"]] == [(4, 4)] * 4
+    assert course.scores()["ann"] == 40
+
+
+@pytest.mark.parametrize("course", ["79d03a1"], indirect=True)
+def test_copy_of_a_course_is_not_doubled_while_the_original_exists(course: SmallCourse) -> None:
+    """This release stored only the absolute path of each submission."""
+    shutil.copytree("finished", "out")
+    shutil.copytree("subs", "original")
+    for file in Path("out").glob("*/submission.json"):
+        stored = json.loads(file.read_text())
+        original = Path("original", Path(base64.b64decode(stored["path"]).decode()).name).absolute()
+        file.write_text(json.dumps(stored | {"path": base64.b64encode(bytes(original)).decode()}))
+    course.write("subs/bob.py", Path("subs/ann.py").read_text())
+    course.grade(files="subs/*")
+    assert course.scores() == old_scores() | {"bob": 30}
+
+
+@pytest.fixture
+def odd_course(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
+    with tarfile.open(RELEASED / "odd-courses.tar.xz") as archive:
+        archive.extractall(tmp_path, [x for x in archive if x.name.startswith(request.param)], filter="data")
+    monkeypatch.chdir(request.param)
+    return course
+
+
+@pytest.mark.parametrize(
+    ("odd_course", "change"),
+    [
+        ("97a521f/canvas", "Bos, Ada: 100 before, 80 now"),  # when it is graded again: this release had no penalty
+        ("79d03a1/canvas", "7_LATE_20101_880001_raft: 30 before, 24 now"),
+        ("b7ef8d7/canvas", "Bos, Ada: 100 before, 80 now"),
+        ("e33de1a/canvas", "Eng, Ben: 100 before, 80 now"),
+    ],
+    indirect=["odd_course"],
+)
+def test_misread_names_from_canvas_are_corrected_and_listed(odd_course: SmallCourse, change: str) -> None:
+    """The late group "7" paid no penalty, and Cy's group "Team_12" was taken for Dan, whose number is 12.
+
+    With the last release, the staff has replaced Dan's file by one that he has sent.
+    """
+    printed = odd_course.run("return", "out", "--roster", "class.csv", "--groups", "groups.csv")
+    printed += odd_course.grade(files="subs/*")
+    assert f"\n  {change}\n" in printed
+    assert "questions" not in printed
+    dans = "100" if Path("mail").exists() else "0"
+    assert odd_course.upload(key=1) == {"20101": "80", "20102": "80", "20103": "0", "12": dans}
+    names = ["group7_20101_880001", "roedan_12_880090", "team12_20103_880050"]
+    assert odd_course.feedback_zip() == [f"{name}_feedback.html" for name in names]
+
+
+@pytest.mark.parametrize("odd_course", [f"{release}/moodle" for release in RELEASES[:4]], indirect=True)
+def test_graded_draft_loses_its_score_until_it_is_accepted(odd_course: SmallCourse) -> None:
+    assert re.search(
+        "questions:\n  Ada.Bos_70.* has no score yet", odd_course.run("return", "out", "--roster", "class.csv")
+    )
+    assert odd_course.upload(key=1) == {"Ben Eng": "0"}
+    odd_course.grade(files="subs/*")
+    assert "changed scores:\n  new: Ada Bos (0)\n" in odd_course.run("accept", "out", "ada")
+
+
+@pytest.mark.parametrize("odd_course", ["b7ef8d7/plain", "e33de1a/plain"], indirect=True)
+def test_score_that_students_without_a_group_shared_is_taken_back(odd_course: SmallCourse) -> None:
+    assert "changed scores:\n  Zed Zorn: 0 before, no score now\n" in odd_course.run("return", "out")
+    assert odd_course.upload() == {"Ada Bos": "0"}
+
+
+def test_records_of_a_report_are_read(released: Path) -> None:
+    report = json.loads((released / "report/results.json").read_text())
+    assert len(report["trials"]) == 6
+    if (released / "report/records.jsonl").exists():  # since the second release
+        records = [from_line(line) for line in (released / "report/records.jsonl").read_bytes().splitlines()]
+        assert [record.passed for record in records] == [True] * 6
+
+
+@pytest.mark.slow
+def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
+    tree = released / "handout"
+    shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--rootdir={tree}", tree, "-m", "2A", "--sim"]
+    if (tree / "labrun").exists():  # the first release runs with its own plugin, and needs all its files
+        (tree / "labsim").mkdir()
+        (tree / "labsim/__init__.py").write_text("raise ImportError('this is an older one')")
+        pytester.run(*command).assert_outcomes(passed=3)
+        shutil.rmtree(tree / "labsim")
+    assert main(["handout", str(tree), "--update"]) == 0
+    assert not list(tree.rglob("*.new"))
+    assert not (tree / "labgrade").exists()
+    assert (tree / "README.md").exists()
+    assert (tree / "raft/raft.py").read_text() == (SOLUTIONS / "styles/ticker.py").read_text()
+    pytester.run(*command).assert_outcomes(passed=3, deselected=25)
+
+
+@pytest.fixture
+def of_e33de1a(tmp_path: Path) -> Path:
+    with tarfile.open(RELEASED / "e33de1a-rules.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    return tmp_path
+
+
+def test_stored_failures_of_the_papers_rules_still_count_as_warnings(of_e33de1a: Path) -> None:
+    """This release ran --paper for the policy `warn`. Bob broke rules in one test, which costs half of its points."""
+    out = of_e33de1a / "finished"
+    (out / "grades.json").unlink()
+    assert main(["return", str(out)]) == 0
+    assert {g["name"]: g["score"] for g in json.loads((out / "grades.json").read_text())["submissions"]} == {
+        "ann": 30,
+        "bob": 25,
+    }
+
+
+def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_e33de1a: Path) -> None:
+    tree = of_e33de1a / "handout"
+    for _ in range(2):  # the second update reads the manifest
+        assert main(["handout", str(tree), "--update"]) == 0
+        assert "The tests of part 2A are graded" in (tree / "README.md").read_text()
+        assert json.loads((tree / ".lab.json").read_text())["grading"]["tests"] == TESTS
+    assert not (tree / "raft/delays.py").exists()  # so the student can use this name
+
+
+@pytest.fixture
+def of_3e1d70c(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    with tarfile.open(RELEASED / "3e1d70c-own-tests.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def scores_of_tests() -> dict[tuple[str, str], float]:
+    grades = json.loads(Path("finished/grades.json").read_text())["submissions"]
+    return {(grade["name"], test["test"]): test["score"] for grade in grades for test in grade["tests"]}
+
+
+def test_grading_with_own_tests_keeps_its_names_and_scores(of_3e1d70c: Path) -> None:
+    before = scores_of_tests()
+    assert (before["ann", "TestPlain2A"], before["ann", "TestMethod2A"]) == (10, 0)
+    Path("finished/grades.json").unlink()
+    assert main(["return", "finished"]) == 0
+    assert scores_of_tests() == before
+    assert "Raft lab, part 2A" in Path("finished/index.html").read_text()
+
+
+@pytest.mark.slow
+def test_grading_with_own_tests_goes_on_with_only_the_missing_trials(of_3e1d70c: Path) -> None:
+    before = scores_of_tests()
+    assert main(["grade", "subs/ann.py", "--out=finished", "--policy=policy.toml", "--trials=3"]) == 0
+    assert scores_of_tests() == before
+    lines = Path("finished/ann/runs/0002/box/report/records.jsonl").read_bytes().splitlines()
+    assert [from_line(line).key for line in lines] == [(test, 2) for name, test in before if name == "ann"]
+
+
+def test_record_finds_its_journal_and_the_journal_gives_a_picture(of_3e1d70c: Path) -> None:
+    records = map(from_line, Path("report/records.jsonl").read_bytes().splitlines())
+    failure = next(record for record in records if not record.passed)
+    assert failure.journal == f"logs/{failure.file_name}.jsonl"
+    assert "<title>TestMethod2A" in page(Path("report", failure.journal).read_text().splitlines())
+
+
+def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None:
+    shutil.copy("test_course.py", "student")
+    done = run_module("pytest", "--raft=../subs/ann.py", "--sim", "--seed=failed", "-v", cwd=of_3e1d70c / "student")
+    assert re.findall(r"::(\S+) (?:PASSED|FAILED)", done.stdout) == [
+        "TestGroup::TestMethod2A[trial0]",
+        "TestGroup::TestMethod2A[trial1]",
+    ]
+
+
+def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> None:
+    (file,) = Path("student/.pytest_cache/v/lab/check").iterdir()
+    cache = {"key": json.loads(file.read_text())}
+    results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
+    assert (results.tallies, results.findings) == ({}, [])
+    assert [finding.record.test for finding in results.to_repeat] == ["TestMethod2A"]

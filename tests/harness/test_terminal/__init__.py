@@ -1,1 +1,0 @@
-"""Tests of the way in which a run shows its failures."""

@@ -1,0 +1,130 @@
+"""Make small changes in a correct Raft or service, and measure which step of the lab catches each one.
+
+    python -m tests.harness.tools.mutation                      # the reference Raft; takes hours
+    python -m tests.harness.tools.mutation --service kvraft
+    python -m tests.harness.tools.mutation --raft tests/harness/staff/solutions/styles/pool.py --sample 40
+    python -m tests.harness.tools.mutation --only 'RequestVote .*early' --show
+    python -m tests.harness.tools.mutation --vary slow-elections --sample 40
+    python -m tests.harness.tools.mutation --vary names --write varied    # only write the varied Raft
+
+The command continues where it was interrupted. It ends with status 1 if a change passes that is not listed in
+`judged/`, or if a listed change no longer exists or no longer passes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ast
+import difflib
+import re
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+from labrun.solution.locate import SolutionError
+
+from . import explanations, report
+from .arguments import amount_or_zero, regex
+from .judgements import read_judgements
+from .measurement import Measurement
+from .results import FOLDER, Result, Results
+from .steps import UnchangedFails
+from .subject import SHIPPED, Subject
+from .variation_check import CannotVary, check_variation
+from .variations import VARIATIONS
+
+
+def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    solution = parser.add_mutually_exclusive_group()
+    solution.add_argument("--raft", default=str(SHIPPED), help="the Raft to change (default: the reference Raft)")
+    solution.add_argument("--service", help="the key/value service to change")
+    add = parser.add_argument
+    add("--vary", choices=VARIATIONS, help="also give the Raft other names, other times or another design")
+    add("--sample", type=int, metavar="N", help="only N changes, always the same ones")
+    add("--only", type=regex, default="", metavar="REGEX", help="only the changes with such a name")
+    add("--tests", type=regex, default="", metavar="REGEX", help="only the lab tests with such a name")
+    add("--seeds", type=int, nargs="+", default=[1, 2, 3], help="a majority of them must catch a change (1 2 3)")
+    add("--hunt", type=amount_or_zero, default="60", help="processor seconds, scenarios as in 100x, or 0 (default: 60)")
+    add(
+        "--harmless-hunt",
+        type=amount_or_zero,
+        default="100x",
+        metavar="HUNT",
+        help="the same for harmless changes (100x)",
+    )
+    add("--again", choices=["tests", "hunt"], help="measure this stage again where no lab test has caught the change")
+    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="keeps the results")
+    add("--report", action="store_true", help="measure nothing, and report the stored results")
+    add("--causes", action="store_true", help="also report which lines the facts and likely causes name")
+    add("--show", action="store_true", help="measure nothing, and print each change as a diff")
+    add("--write", type=Path, metavar="FOLDER", help="measure nothing, and write the solution; with --only, changed")
+    options = parser.parse_args(argv)
+    if options.vary and (options.service or options.causes):
+        parser.error("--vary cannot be combined with --service or --causes")
+    return options
+
+
+def choose(subject: Subject, options: argparse.Namespace) -> list[str]:
+    """Return the names of the changes to measure. A sample keeps its changes when others are added to the solution."""
+    drawn = sorted(subject.mutants, key=lambda name: Random(name).random())[: options.sample]
+    return [name for name in subject.mutants if name in drawn and options.only.search(name)]
+
+
+def show(subject: Subject, name: str) -> None:
+    mutant = subject.mutants[name]
+    before = ast.unparse(ast.parse(subject.sources[mutant.file])).splitlines()
+    diff = difflib.unified_diff(before, mutant.change.source.splitlines(), lineterm="")
+    print(name, *list(diff)[3:], "", sep="\n")
+
+
+def write(subject: Subject, only: re.Pattern[str], folder: Path) -> None:
+    """Write the solution into a folder and print its place. A pattern `only` selects the one change to make."""
+    names = list(filter(only.search, subject.mutants)) if only.pattern else []
+    if only.pattern and len(names) != 1:
+        sys.exit("\n    ".join([f"--write needs one change, but --only matches {len(names)}", *names]))
+    if folder.is_file() or any(folder.glob("*.py")):
+        sys.exit(f"--write {folder} could overwrite a solution; name a folder without Python files")
+    mutants = [subject.mutants[name] for name in names]
+    print(subject.write({mutant.file: mutant.change.source for mutant in mutants}, folder))
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    options = parse_arguments(argv)
+    subject = Subject.find(options.service or options.raft, is_service=bool(options.service))
+    subject = replace(subject, variation=VARIATIONS.get(options.vary))
+    check_variation(subject)
+    if options.write:
+        write(subject, options.only, options.write)
+        return 0
+    names = choose(subject, options)
+    if options.show:
+        for name in names:
+            show(subject, name)
+        return 0
+
+    def is_outdated(result: Result) -> bool:
+        return result.name in names and result.stage == options.again and result.finding.step not in ("crash", "lab")
+
+    results = Results(options.results / f"{subject.label}.jsonl", subject.mutants)
+    if options.again:
+        results.forget(is_outdated)
+    tests = list(filter(options.tests.search, subject.tests))
+    judgements = read_judgements(subject.name)
+    measurement = Measurement(subject, results, judgements, tests, options.seeds, options.hunt, options.harmless_hunt)
+    for name in () if options.report else names:
+        measurement.measure(name)
+        print(f"{results.step(name, options.seeds):8}{name}", flush=True)
+    problems = list(report.problems(measurement, names))
+    causes = explanations.report(measurement, names) if options.causes else ()
+    print(*causes, *problems, *report.times(measurement, names), "", *report.table(measurement, names), sep="\n")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (SolutionError, CannotVary, UnchangedFails) as e:
+        sys.exit(str(e))

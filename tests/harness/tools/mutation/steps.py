@@ -1,0 +1,260 @@
+"""Run the lab's tests and a hunt on a copy of a solution, in virtual time and in a forked process.
+
+One trial with the paper's rules serves three steps, because the rules only observe: it gives the lab's verdict, the
+verdict of `--paper`, and the warnings. All limits count processor time.
+"""
+
+from __future__ import annotations
+
+import builtins
+import contextlib
+import gc
+import math
+import os
+import pickle
+import signal
+import time
+import traceback
+import warnings
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Literal, TypeVar, get_args
+
+from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun.command_line.options import Amount
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import Outcome
+from labrun.hunt.search import Hunt
+from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
+from labrun.trials import evidence
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial, Window
+from labrun.trials.world_trial import no_output
+
+from .changes import add_probes
+from .subject import Copy, Mutant, Subject, test_file
+
+Step = Literal["crash", "lab", "paper", "warning", "hunt", "none"]
+STEPS: tuple[Step, ...] = get_args(Step)
+"""The ways to catch a change, in the order of preference. A crash is an exception or an endless loop in a lab test."""
+
+CRASHES = ("died", "import", "spin", "memory")  # causes
+MAX_EXTRA_TIME = 60.0  # s that the tests of a change may take longer than those of the unchanged solution
+OUT_OF_TIME = "has not ended in time"
+PROBE = "_mutation_probe"
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Finding:
+    """The first step that has caught a change with one seed."""
+
+    step: Step
+    test: str = ""
+    message: str = ""
+    causes: tuple[str, ...] = ()  # the likely causes
+    scenarios: int = 0  # of the hunt
+    cpu: float = 0.0  # s until this finding
+    is_failure: bool = False  # and not a warning
+    output: tuple[str, ...] = ()  # the failure, its facts and its likely causes, as with --sim
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """A trial of the unchanged solution."""
+
+    test: str
+    cpu: float  # s
+    lines: set[tuple[Path, int]] = field(repr=False)  # the statements that it executes
+
+
+class UnchangedFails(Exception):
+    """The unchanged solution does not pass a test without warnings, so results for its changes would mean nothing."""
+
+
+def measure_baselines(subject: Subject, tests: Iterable[str], seed: int) -> list[Baseline]:
+    """Run the unchanged solution. Return its trials, the cheapest first. Raises UnchangedFails.
+
+    A Raft for lab 2 need not pass the tests of lab 3. If it does not, they are left out.
+    """
+    files = list(subject.sources)
+    probed = {file: add_probes(subject.sources[file], f"{PROBE}[{i}].add") for i, file in enumerate(files)}
+
+    def measure(copy: Copy, test: str) -> Iterator[Baseline]:
+        lines: list[set[int]] = [set() for _ in files]
+        setattr(builtins, PROBE, lines)
+        began = time.process_time()
+        finding = _run_test(copy, test, seed)
+        reached = {(file, line) for file, numbers in zip(files, lines, strict=True) for line in numbers}
+        if finding.step == "none":
+            yield Baseline(test, time.process_time() - began, reached)
+        elif test[-2:] in subject.parts:
+            raise UnchangedFails(f"the unchanged solution does not pass {test} with seed {seed}: {finding.message}")
+
+    with subject.copy(probed) as copy:
+        baselines = in_fork(baseline for test in tests for baseline in measure(copy, test))
+    return sorted(baselines, key=lambda baseline: baseline.cpu)
+
+
+def warm_up(subject: Subject) -> None:
+    """Fill the caches of this process, so that each forked one finds the lab compiled."""
+    with subject.copy({}) as copy:
+        for part in subject.parts:
+            next(_hunt(copy, [part], 0, Amount(scenarios=1)))
+    gc.collect()
+    gc.freeze()
+
+
+def run_tests(
+    subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int, *, explain: bool = True
+) -> Finding:
+    """Run the lab's tests on a mutant until one fails, or until their time is over. Return the best finding.
+
+    A trial that never reaches the change is left out, because it would repeat the trial of the unchanged solution.
+    Without `explain`, a warning ends the tests as well, and the finding has no causes.
+    """
+    tests = [baseline.test for baseline in _reaching(mutant, baselines)]
+
+    def run(copy: Copy) -> Iterator[Finding]:
+        signal.setitimer(signal.ITIMER_PROF, sum(baseline.cpu for baseline in baselines) + MAX_EXTRA_TIME)
+        for test in tests:
+            finding = _run_test(copy, test, seed, explain=explain)
+            yield replace(finding, cpu=time.process_time())
+            if finding.step in ("crash", "lab") or (finding.step != "none" and not explain):
+                return
+
+    with subject.copy({mutant.file: mutant.change.source}) as copy:
+        findings = in_fork(run(copy))
+    best = min(findings, key=lambda finding: STEPS.index(finding.step), default=Finding("none"))
+    if best.step == "none" and len(findings) < len(tests):
+        return Finding("none", tests[len(findings)], OUT_OF_TIME)
+    return best
+
+
+def run_hunt(
+    subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount, *, explain: bool = True
+) -> Finding:
+    """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
+    reached = {baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]}
+    parts = [part for part in subject.parts if part in reached]
+    with subject.copy({mutant.file: mutant.change.source}) as copy:
+        return in_fork(_hunt(copy, parts, seed, amount, explain=explain))[0]
+
+
+def hunt_unchanged(subject: Subject, parts: list[str], seed: int, amount: Amount) -> Finding:
+    """Hunt in a solution without a change. The parts share the `amount`."""
+    with subject.copy({}) as copy:
+        return in_fork(_hunt(copy, parts, seed, amount))[0]
+
+
+def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baseline]:
+    return (baseline for baseline in baselines if (mutant.file, mutant.change.line) in baseline.lines)
+
+
+def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Finding:
+    lines: list[str] = []
+    trial = VirtualTrial(copy.solutions_for(test), test_file(test), test, seed, lines.append, paper=True)
+    with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        try:
+            trial.run()
+        except Exception as e:
+            cause = cause_of(e)
+            step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
+            if not explain:
+                return Finding(step, test, message_of(e), is_failure=True)
+            if cause not in COSTLY:
+                trial.record_changes(LabTest(), e)
+            return _failure(step, trial, caught, e)
+    warned = [
+        *trial.rules.warnings.values(),
+        *(hint for hint in trial.rules.hints if not hint.startswith(copy.true_hints)),
+        *([trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []),
+        *(line.strip() for line in lines if LAB_WARNING in line),
+        *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
+    ]
+    return Finding("warning", test, warned[0]) if warned else Finding("none")
+
+
+def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: bool = False) -> Iterator[Finding]:
+    """Hunt without shrinking until the first failure or warning, and yield the result.
+
+    The parts get equal shares of the seconds or of the scenarios. With scenarios, the result is repeatable.
+    """
+    hunts = {part: Hunt(Target(copy.solutions_for(part), part), seed, amount) for part in parts}
+    cpu = dict.fromkeys(parts, 0.0)
+    finding, scenarios = Finding("none"), 0
+    while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
+        part = parts[scenarios % len(parts)] if amount.scenarios else min(parts, key=cpu.__getitem__)
+        hunt, began = hunts[part], time.process_time()
+        with no_output():
+            hunt.try_next()
+        cpu[part] += time.process_time() - began
+        scenarios += 1
+        if found := hunt.found or hunt.warned:
+            outcome = found.outcome
+            message = outcome.message or next(iter(outcome.warnings.values()))
+            finding = Finding("hunt", hunt.target.test, message, is_failure=hunt.found is not None)
+            finding = _explained(finding, hunt.target, outcome) if explain else finding
+            break
+    yield replace(finding, scenarios=scenarios, cpu=sum(cpu.values()))
+
+
+def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
+    """Run a scenario again with a recording. If it fails, return a finding with facts and causes."""
+    trial = target.trial(
+        outcome.scenario, outcome.seed, target.habits, wait_for_calls=outcome.waited_for_calls, keep_journal=True
+    )
+    trial.window = Window()
+    try:
+        with no_output():
+            trial.run()
+    except Exception as e:
+        return _failure("hunt", trial, [], e)
+    return finding
+
+
+def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
+    loop = [trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []
+    found = evidence.explain(trial, caught, error)
+    output = str(error), *found.facts, *loop, *found.causes
+    causes = *loop, *found.causes
+    return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output)
+
+
+def in_fork(items: Iterator[T]) -> list[T]:
+    """Run a generator in a forked process, and return its items, or raise what it raises.
+
+    If SIGPROF ends the process, return the items until then.
+    """
+    reading, writing = os.pipe()
+    pid = os.fork()
+    if pid == 0:
+        try:
+            _send(items, writing)
+            os._exit(0)
+        finally:
+            os._exit(1)
+    os.close(writing)
+    received = []
+    with open(reading, "rb") as pipe, contextlib.suppress(EOFError):
+        while True:
+            received.append(pickle.load(pipe))
+    status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if status not in (0, -signal.SIGPROF):
+        raise ChildProcessError(f"a forked process ended with status {status}")
+    if received and isinstance(received[-1], Exception):
+        raise received[-1]
+    return received
+
+
+def _send(items: Iterator[object], descriptor: int) -> None:
+    with open(descriptor, "wb", buffering=0) as pipe:
+        try:
+            for item in items:
+                pickle.dump(item, pipe)
+        except Exception as e:
+            e.add_note(traceback.format_exc())
+            pickle.dump(e, pipe)
