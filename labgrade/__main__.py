@@ -271,7 +271,7 @@ def _gallery(options: argparse.Namespace) -> int:
     if options.policy and not grading.broken:
         raise GradingError(f"{options.policy} has no key broken: add it, or remove --policy to run the lab's gallery")
     syllabus = grading.syllabus
-    if options.hunt and not syllabus.first.hunts:
+    if options.hunt and not syllabus.first.has_hunts:
         raise GradingError(f"{syllabus.first.name} has no hunts: remove --hunt")
     known = list(syllabus.parts)
     try:

@@ -1,6 +1,15 @@
 """The lab's test harness: a cluster of Rafts on a simulated network, and the methods with which a test controls it.
 
-A lab test uses one Config:
+The functions of Go's config.go are in these files. A name in parentheses is the function's name here.
+
+    raft/config.py                make_config, checkOneLeader, checkTerms, checkNoLeader, nCommitted, wait, one
+    raft/_harness/services.py     applier (run), applierSnap (run), checkLogs (_apply), ingestSnap (_install_snapshot)
+    raft/_harness/raft_group.py   LogSize
+    labrpc/harness/group.py       start1, crash1, connect, disconnect, rpcCount
+    labrpc/harness/cluster.py     begin, end, cleanup, checkTimeout, checkFinished, setunreliable, setlongreordering,
+                                  rpcTotal, bytesTotal, randstring
+
+Config inherits the methods of the last three files. A lab test uses one Config:
 
     with make_config(3) as cfg:                  # starts and connects three servers
         cfg.begin("Test (2A): initial election")
@@ -10,9 +19,8 @@ A lab test uses one Config:
         cfg.end()                                # prints the lab's result line
                                                  # leaving the block cleans up, also after a failure
 
-This module has the checks that know Raft. Config inherits the methods that start, crash and connect servers from
-labrpc/harness/group.py, and `begin`, `end` and the modes of the network from labrpc/harness/config.py. The latter says
-how a test fails. A wrong message on applyCh fails a test like an exception in a thread: at the next method of Config.
+labrpc/harness/config.py says how a test fails, and how the trial's seed decides the random choices. A wrong message on
+applyCh fails a test like an exception in a thread: at the next method of Config.
 
 Times are in seconds, unless a name contains ms.
 """
@@ -28,14 +36,12 @@ from typing import Any, Self
 import labrpc
 from labrpc.harness import config as shared
 from labrpc.harness.check_events import Check
-from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE
-from labrpc.harness.config import TIME_LIMIT
+from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, LONG_PAUSE, TIME_LIMIT
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
 from labrpc.harness.stacks.leaks import LeakWarning
-from labrpc.harness.supervisor import LONG_PAUSE
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
@@ -333,4 +339,4 @@ MAX_NOTE = MAX_TEXT
 
 def serves_killed_raft(frame: FrameType) -> bool:
     """Whether a frame is the service of a Raft that the harness has killed."""
-    return frame.f_code is Services.run.__code__ and frame.f_locals["rf"]._proxied_instance.is_killed
+    return frame.f_code is Services.run.__code__ and frame.f_locals["rf"]._instance.is_killed

@@ -11,7 +11,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.history import Judgement, Operation, describe, judge
-from labrpc.harness.config import BaseConfig
+from labrpc.harness.cluster import Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import Observer
@@ -90,10 +90,10 @@ class Worker(Protocol):
         """Fail the test if the client's operation takes too long."""
 
 
-class ClerkConfig(BaseConfig):
+class ClerkConfig(Cluster):
     """A Config whose test uses clerks. A subclass calls `_prepare_clerks` before it starts servers."""
 
-    _callers = (*BaseConfig._callers, *CALLERS, __name__, "kvraft._harness.client", "kvraft._harness.service_group")
+    _callers = (*Cluster._callers, *CALLERS, __name__, "kvraft._harness.client", "kvraft._harness.service_group")
     _trial: ClerkTrial
 
     def _prepare_clerks(self) -> None:

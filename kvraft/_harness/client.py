@@ -13,6 +13,7 @@ from kvraft._harness.clerk_calls import MAX_CLERK_CALLS, ClerkCall
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
 from kvraft._harness.operation import Operation, describe_call
 from labrpc.harness.instance import Instance
+from labrpc.harness.stacks.leaks import end_current_thread
 from raft._harness.differences import around_difference
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -90,7 +91,7 @@ class ClerkEnd(labrpc.ClientEnd):
         answer = None if self._cfg.checkFinished() else self._carry_and_record(request)
         time.sleep(self._rng.random() * delay)
         if self._cfg.checkFinished():
-            raise SystemExit  # the test is over, and the clerk would retry for ever
+            end_current_thread()  # the test is over, and the clerk would retry for ever
         return answer
 
     def _carry_and_record(self, request: labrpc.Request) -> bytes | None:

@@ -35,9 +35,9 @@ class ServiceGroup(RaftGroup):
     def _make_server(
         self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
     ) -> list[labrpc.Service]:
-        cluster, trial = self._cluster, self._cluster._trial
+        trial = self._trial
         arguments = ends, i, persister, *self._further_arguments(instance)
-        maker = RaftMaker(trial.makers["raft"], (instance.number, instance.incarnation), cluster._observer)
+        maker = RaftMaker(trial.makers["raft"], (instance.number, instance.incarnation), self._observer)
         self._makers[i] = maker
         api.use_raft(maker)
         try:
@@ -53,7 +53,7 @@ class ServiceGroup(RaftGroup):
         rf = maker.unwrap(server.rf)
         check_methods(rf)
         if maker.crasher:
-            cluster._without_kill.append(maker.crasher)
+            self._cluster._without_kill.append(maker.crasher)
         self._keep_raft(i, instance, maker.without_kill or rf)
         self.servers[i] = server
         return [trial.host.service(server), trial.host.service(rf)]

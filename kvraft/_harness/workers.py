@@ -21,7 +21,7 @@ class Workers(Generic[ClientType]):
         cfg: ClerkConfig,
         count: int,
         step: Callable[[ClientType, int], None],
-        make_client: Callable[[], ClientType],
+        make_client: Callable[[], ClientType] | None = None,
         clients: Iterable[ClientType] = (),
     ) -> None:
         self.done = threading.Event()  # tells the threads to stop
@@ -33,7 +33,9 @@ class Workers(Generic[ClientType]):
         self._threads = [cfg.spawn(f"worker {number}", self._work, number) for number in range(count)]
 
     def _work(self, number: int) -> None:
-        client = self._clients[number] = self._clients.get(number) or self._make_client()
+        if self._make_client and number not in self._clients:
+            self._clients[number] = self._make_client()
+        client = self._clients[number]
         while not self.done.is_set():
             self._step(client, number)
 

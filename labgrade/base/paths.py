@@ -1,6 +1,6 @@
 """Paths of the repository's files, in a checkout and in an installed wheel.
 
-pyproject.toml installs docs as `labgrade/docs`, and tests/harness as `labgrade/harness_tests`.
+pyproject.toml installs docs as `labgrade/docs`, and a part of tests/harness as `labgrade/harness_tests`.
 The lab's own tests are in `labrun.TESTS`.
 """
 
@@ -15,7 +15,7 @@ from labrun.library_folders import library_folders
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 
 DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
-HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")  # its `staff` is not handed out
+HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")
 STAFF_FOLDERS = [HOME / "labgrade", HARNESS_TESTS] if _IN_CHECKOUT else [HOME / "labgrade"]
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
 READY_POLICIES = HOME / "labgrade" / "policies"  # a file NAME.toml for each of them

@@ -1,8 +1,8 @@
 """Make the folder that students get.
 
-A handout contains the lab's packages, its tests, its pages (labgrade.handout.handout_pages), and the skeletons in the
-places of the solutions. It does not contain solutions, `labgrade` or `tests/harness/staff`. README.md and
-pyproject.toml come from `templates/`. A later lab's package may be left out (`Lab.first_handout`).
+A handout contains the packages, tools, tests and pages (labgrade.handout.handout_pages) that its parts need, and the
+skeletons in the places of the solutions. It contains neither solutions nor `labgrade`, and of this project's own tests
+only those of labgob and labrpc. README.md and pyproject.toml come from `templates/`.
 
 The handout of an instructor's own lab has the layout of the lab's folder (labgrade.base.own_lab_files), and this
 project's packages in the folder TOOLS.
@@ -10,6 +10,7 @@ project's packages in the folder TOOLS.
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 import shutil
@@ -34,11 +35,15 @@ from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manife
 from labrun.catalog import LABS
 from labrun.catalog.own import FILE_NAME
 from labrun.catalog.record import Lab
-from labrun.lab_files import MANIFEST, PACKAGES
+from labrun.lab_files import MANIFEST
 from labrun.version import digests_of_harness, digests_of_tests, lab_version
 
 TOOLS = "labtools"
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
+TESTS_OF_HARNESS = {  # by their names in a handout. They need no helper, and pyproject.toml puts them into the wheel
+    "test_labgob.py": HARNESS_TESTS / "test_labgob/test_labgob.py",
+    "test_labrpc.py": HARNESS_TESTS / "test_labrpc/test_labrpc.py",
+}
 
 
 @dataclass(frozen=True)
@@ -52,6 +57,7 @@ class Handout:
     names: Mapping[str, str] = field(default_factory=dict)  # the tests that `grading` selects, with their parts
     syllabus: Syllabus = field(default_factory=Syllabus)
     container: Container | None = field(default_factory=Container)  # None if the course does not use Gradescope
+    kept: Collection[Lab] = ()  # the labs of this project that a student's folder has already
 
     @property
     def parts(self) -> list[str]:
@@ -64,19 +70,35 @@ class Handout:
         return "" if self.syllabus.own_lab else "tests/"
 
     @property
+    def _packages_folder(self) -> str:
+        """The folder of this project's packages in the handout: empty, or with a slash at its end."""
+        return f"{TOOLS}/" if self.syllabus.own_lab else ""
+
+    @property
     def _manifest(self) -> str:
         """The path of the manifest, which the lab finds beside its packages."""
-        return f"{TOOLS}/{MANIFEST}" if self.syllabus.own_lab else MANIFEST
+        return self._packages_folder + MANIFEST
+
+    @functools.cached_property
+    def _omitted(self) -> list[Lab]:
+        """The labs of this project that come after the last one that students need."""
+        needed = [LABS[0], *self.kept, *self.syllabus.labs_with([*self.parts, *self.names.values()])]
+        last = max(lab.number for lab in LABS if lab in needed or self._is_mentioned(lab))
+        return [lab for lab in LABS if lab.number > last]
+
+    def _is_mentioned(self, lab: Lab) -> bool:
+        """Whether the course's own files name a lab's package or parts, and so may need the lab."""
+        if lab.yields_parts:  # then the names may mean a lab of the course's own
+            return False
+        own = self.syllabus.own_lab
+        files = public_files(self._up_to_last_part(own), self.tests).values() if own else self.tests
+        words = [lab.package, *(part.name for part in lab.parts)]
+        return any(word.encode() in file.read_bytes() for file in files if file.suffix == ".py" for word in words)
 
     @property
     def _labs(self) -> list[Lab]:
         """The labs whose skeletons are included."""
-        return [lab for lab in self.syllabus.labs if lab.first_handout in ("", *self.parts)]
-
-    @property
-    def _packages(self) -> list[str]:
-        omitted = {lab.package for lab in LABS if lab.first_handout and lab not in self._labs}
-        return [package for package in PACKAGES if package not in omitted]
+        return [lab for lab in self.syllabus.labs if lab not in self._omitted]
 
     @property
     def _solution_files(self) -> set[str]:
@@ -128,7 +150,7 @@ class Handout:
             raise GradingError(f"{destination / self._manifest} is damaged: {advice}") from None
 
     def _keeping(self, folder: Path, before: dict[str, str]) -> Handout:
-        """Return this handout with the parts and the course's tests of a student's folder with the files `before`.
+        """Return this handout with the labs, parts and course's tests of a student's folder with the files `before`.
 
         A folder without tests of the harness gets none. Without a later lab's pages, a file with the name of that lab's
         tests is the course's own.
@@ -147,6 +169,7 @@ class Handout:
             part=syllabus.in_order([self.parts[-1], *had])[-1],
             tests=[*tests, *self.tests],
             harness=self.harness and any(name.startswith("tests/harness/") for name in before),
+            kept=[lab for lab in LABS if f"{self._packages_folder}{lab.package}/api.py" in before],
         )
 
     def _write(self, to: Path, earlier: Rules | None = None) -> None:
@@ -164,25 +187,27 @@ class Handout:
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
         if self.grading:
             check_not_revealed(self.grading, to, "the handout")
-        harness, packages = digests_of_harness(), self._packages
+        harness, packages = digests_of_harness(), to / self._packages_folder
         manifest = {
             "lab": lab_version(),
             "files": _digests(to, omit=self._solution_files),
             "tests": digests_of_tests(),
-            "omitted": {name: digest for name, digest in harness.items() if name.partition("/")[0] not in packages},
+            "omitted": {name: digest for name, digest in harness.items() if not (packages / name).exists()},
             "grading": asdict(rules),
         }
         (to / self._manifest).write_text(json.dumps(manifest, indent=1))
 
     def _write_labs_of_project(self, to: Path) -> None:
         syllabus, parts = self.syllabus, self.parts
-        lab_copy.write_packages(to, self._packages)
+        lab_copy.write_packages(to, self._omitted)
+        for marker in to.glob("*/py.typed"):  # a type checker reads the packages as a part of the student's project
+            marker.unlink()
         lab_copy.write_tests(to / "tests", omit={p.file for p in syllabus.parts.values() if p.name not in parts})
-        lab_copy.write_pyproject(to, self._packages, omit=GRADERS_DEPENDENCIES)
+        lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES)
         lab_copy.copy_files({f.reference: to / f.skeleton for lab in self._labs for f in lab.subject.files}, to)
         lab_copy.copy_files({test.name: test for test in self.tests}, to / "tests")
         if self.harness:
-            lab_copy.copy_folder(HARNESS_TESTS, to / "tests" / "harness")
+            lab_copy.copy_files(TESTS_OF_HARNESS, to / "tests" / "harness")
         (to / "docs").mkdir()
         pages = syllabus.pages_of(parts)
         for name in pages:
@@ -202,8 +227,8 @@ class Handout:
                 if file.is_relative_to(skeleton.parent):
                     files[str(Path(main.reference).parent / name)] = files.pop(file.relative_to(lab.home).as_posix())
         lab_copy.copy_files(files, to)
-        lab_copy.write_packages(to / TOOLS, self._packages)
-        lab_copy.write_pyproject(to, self._packages, omit=GRADERS_DEPENDENCIES, packages=TOOLS, tests=".")
+        lab_copy.write_packages(to / TOOLS, self._omitted)
+        lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES, packages=TOOLS, tests=".")
 
     def _up_to_last_part(self, lab: Lab) -> Lab:
         return replace(lab, parts=tuple(part for part in lab.parts if part.name in self.parts))

@@ -10,6 +10,7 @@ from string import Template
 
 from labgrade.base.paths import lab_tests
 from labrun import HOME, PACKAGES, TESTS
+from labrun.catalog.record import Lab
 from labrun.lab_files import SOLUTIONS
 from labrun.version import RELEASE
 
@@ -25,12 +26,18 @@ def write_autograder(to: Path) -> None:
     copy_folder(HOME / "labgrade", to / "labgrade")
 
 
-def write_packages(to: Path, names: Collection[str] = PACKAGES) -> None:
-    """Write some of the packages, without the reference solutions."""
-    for name in names:
+def write_packages(to: Path, omitted: Collection[Lab] = ()) -> None:
+    """Write the packages without the reference solutions, and without the packages and tools of the `omitted` labs."""
+    for name in _packages_without(omitted):
         copy_folder(HOME / name, to / name)
+    for package in {lab.tools_package for lab in omitted}:
+        shutil.rmtree(to.joinpath(*package.split(".")))
     for solution in SOLUTIONS:
         (to / solution).unlink(missing_ok=True)
+
+
+def _packages_without(omitted: Collection[Lab]) -> list[str]:
+    return [name for name in PACKAGES if name not in {lab.package for lab in omitted}]
 
 
 def write_tests(to: Path, omit: Collection[str] = ()) -> None:
@@ -39,20 +46,20 @@ def write_tests(to: Path, omit: Collection[str] = ()) -> None:
 
 
 def write_pyproject(
-    to: Path, names: Collection[str] = PACKAGES, omit: tuple[str, ...] = (), packages: str = ".", tests: str = "tests"
+    to: Path, omitted: Collection[Lab] = (), unneeded: tuple[str, ...] = (), packages: str = ".", tests: str = "tests"
 ) -> None:
-    """Write pyproject.toml for the packages `names`, with the lab's dependencies except `omit`.
+    """Write pyproject.toml without the packages of the `omitted` labs, and without the `unneeded` dependencies.
 
-    `packages` and `tests` are the folders that contain these.
+    `packages` and `tests` are the folders of the packages and of the tests.
     """
     declared = importlib.metadata.requires("raft-lab") or []
-    needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(omit)]
+    needed = [line for line in declared if "extra ==" not in line and not line.lower().startswith(unneeded)]
     text = fill_in(
         "pyproject.toml",
         version=RELEASE,
         dependencies='", "'.join(needed),
         where=packages,
-        packages='", "'.join(f"{name}*" for name in (*names, "labgrade")),
+        packages='", "'.join(f"{name}*" for name in (*_packages_without(omitted), "labgrade")),
         tests=tests,
     )
     (to / "pyproject.toml").write_text(text, encoding="utf-8")

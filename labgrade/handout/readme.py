@@ -25,7 +25,8 @@ INTERFACE = "## What a solution gets"  # in the page for instructors
 HARNESS = """
 ## Tests of the lab itself
 
-`pytest tests/harness` tests the code that judges your {piece}. You do not need to run it.
+`pytest tests/harness` tests labrpc and labgob, the network and the encoding that your {piece} uses. You do not need to
+run it.
 """
 OWN_INTRODUCTION = """# {title}
 

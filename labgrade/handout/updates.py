@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import shutil
 from collections.abc import Collection
 from pathlib import Path
 from typing import Any
@@ -43,14 +44,16 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
             replace_file(old / name, (new / name).read_bytes())
             updated.append(name)
         else:
-            replace_file(old / f"{name}.new", (new / name).read_bytes())
-            kept.append(f"{name}.new")
+            beside, ours = f"{name}.new", (before.get(name), digest_of(new / name))
+            while (old / beside).is_file() and digest_of(old / beside) not in ours:  # the student has changed it, too
+                beside += ".new"
+            replace_file(old / beside, (new / name).read_bytes())
+            kept.append(beside)
     for name in sorted(before.keys() - set(files)):
         if is_unchanged(old, name, before):
             (old / name).unlink()
             removed.append(name)
-            if not any((old / name).parent.iterdir()):
-                (old / name).parent.rmdir()
+            _remove_empty_folders((old / name).parent)
     # Last, because the old one is needed to repeat an interrupted update
     replace_file(old / manifest, (new / manifest).read_bytes())
     changes = {"updated": updated, "removed": removed, "changed by the student, so the new version is in": kept}
@@ -58,6 +61,13 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
     if "pyproject.toml" in updated:
         lines.append("install it again, in its folder: python -m pip install -e .")
     return [f"{old}: from lab {version} to {lab_version()}", *(lines or ["nothing has changed"])]
+
+
+def _remove_empty_folders(folder: Path) -> None:
+    """Remove a folder that has nothing but Python's cache, and then the folders above it that become empty."""
+    while not folder.is_symlink() and all(path.name == "__pycache__" for path in folder.iterdir()):
+        shutil.rmtree(folder)
+        folder = folder.parent
 
 
 def is_unchanged(folder: Path, name: str, before: dict[str, str]) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import functools
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
@@ -54,7 +55,12 @@ def _outlines_of(files: Iterable[Path]) -> Iterator[str]:
     """The outlines of the lab's files, without those that are missing or cannot be parsed."""
     for file in files:
         with contextlib.suppress(OSError, SyntaxError):
-            yield outline(parse(file.read_bytes()))
+            yield _outline_of_source(file.read_bytes())
+
+
+@functools.cache
+def _outline_of_source(source: bytes) -> str:
+    return outline(parse(source))
 
 
 def outlines_of_solution(solution: Solution) -> list[str]:

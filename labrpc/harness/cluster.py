@@ -1,4 +1,4 @@
-"""The network, the numbering and the clean-up that all servers and clients of a test share.
+"""The part of a Config that all its groups share: the clock, the network, the log, failures and clean-up.
 
 Clean-up kills all servers, ends the network, and waits for the solution's threads. It stops waiting when no thread has
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a
@@ -8,54 +8,211 @@ Clients, and servers without Kill, get no warning, because the harness ends thei
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import random
 import string
 import threading
 import time
-from collections.abc import Callable, Collection, Hashable
-from dataclasses import dataclass
+import traceback
+import types
+from collections.abc import Callable, Iterator
+from typing import NoReturn, Protocol, Self, TypeVar
 
-import labrpc
-from labrpc.harness.failures import LabFailure
+from labrpc.harness.check_events import Checks
+from labrpc.harness.failures import FailureKind, LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.observer import Observer
-from labrpc.harness.stacks.leaks import end_threads, end_waits, wait_for_threads, warn_of_leaks
+from labrpc.harness.links import Links, Routes
+from labrpc.harness.observer import complete
+from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from labrpc.harness.stacks.thread_report import describe_hang
-from labrpc.harness.stacks.threads import Stacks
-from labrpc.harness.supervisor import Supervisor
-from labrpc.harness.trial import BaseTrial
+from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line, server_at
+from labrpc.harness.trial import BaseTrial, Figures, Step, StepKind
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
+TIME_LIMIT = 120.0  # s for one test
+LONG_PAUSE = 0.5  # s from which the observer learns of a pause of the test
 KILL_PATIENCE = 10.0  # s after which a Kill that has not returned fails the test
 LEAK_PATIENCE = 1.0  # s without the end of any thread, after which the remaining threads count as leaks
 LEAK_LIMIT = 5.0  # s after which they count as leaks in any case: a server that ignores Kill may start new threads
 
-Routes = dict[Hashable, tuple[int, int]]
-"""By the name of an end: the numbers in the trial of its owner, and of the server to which it leads."""
+
+class _Group(Protocol):
+    """The part of labrpc.harness.group.Group that its cluster uses."""
+
+    name: str
+    n: int
+    numbers: range
+
+    def _prepare(self) -> None: ...
+
+    def _start_kills(self) -> list[threading.Thread]: ...
 
 
-class Cluster(Supervisor):
-    """The base of Config with the parts that do not belong to one group."""
+GroupType = TypeVar("GroupType", bound=_Group)
 
-    def __init__(self, trial: BaseTrial) -> None:
-        super().__init__(trial)
+
+class Cluster:
+    """A test's groups of servers, its beginning and its end. Each method can raise LabFailure.
+
+    `n` is the size of the first group. A subclass adds and starts its groups inside `_starting`.
+    """
+
+    _figures_class = Figures
+    _callers: tuple[str, ...] = ("labrpc.harness.group", "labrpc.harness.instance")
+    """The modules that call the solution's methods."""
+
+    def __init__(self, trial: BaseTrial, n: int) -> None:
+        trial.host.prepare(n)
+        self._trial = trial
+        self._observer = trial.complete_observer = complete(trial.observer)  # a caller may have replaced it
+        self._checks = Checks(trial.observer)
+
+        self._t0 = time.monotonic()
+        self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
+        self._passed = False  # whether the test reached `end` in time
+        self._interrupted = False  # whether Ctrl-C has ended the test
+        self._finished = False  # whether clean-up has begun
+        self._reported: BaseException | None = None  # the last failure that the observer was told of
+
+        self._test_thread = threading.get_ident()
+        self._threads_before = set(threading.enumerate())
+        self._excepthook_before = threading.excepthook
+        threading.excepthook = self._thread_died
+
         self.rng = random.Random(f"{trial.seed}:config")
         self.net = trial.network(random.Random(f"{trial.seed}:network"))
         self._routes: Routes = {}
         self._links = Links(self.net, self._observer, self._routes)
+
+        self._groups: list[_Group] = []
         self._numbers_of_groups: list[range] = []
         self._client_numbers = itertools.count(-1, -1)
         self._client_crashers: list[Crasher] = []
-        self._without_kill: list[Crasher] = []  # of all instances of servers that have no Kill
+        self._without_kill: list[Crasher] = []  # one for each instance of a server that has no Kill
         self._client_operations = 0  # calls of the test into clients that have returned
-        self._interrupted = False  # by Ctrl-C
+
+    def __enter__(self) -> Self:
+        self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, e: BaseException | None, tb: types.TracebackType | None
+    ) -> None:
+        if self._is_abandoned():
+            return
+        if e is not None:
+            self._note_end(e)
+        self.cleanup()
+        if e is None:
+            self.check()
+            if not self._passed:
+                self.checkTimeout()
+
+    # --- beginning and end ---
+
+    def begin(self, description: str) -> None:
+        """Print the first line of a test, which ends with three dots, and start its figures."""
+        self.print(description if description.endswith("...") else f"{description} ...")
+        self._note(f"begin {description}")
+        self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self._count_commands())
+
+    def end(self) -> None:
+        """Print the lab's result line, unless a failure in the background or the time limit ends the test here."""
+        self.check()
+        self.checkTimeout()
+        self._passed = True
+        figures = self._take_figures()
+        self._note(f"end {figures}")
+        self.print(self._result_line(figures))
+
+    def _result_line(self, figures: Figures) -> str:
+        return f"  ... Passed --  {figures}"
+
+    def checkTimeout(self) -> None:
+        """Fail the test if it has taken more than 120 s."""
+        if self.seconds() > TIME_LIMIT:
+            self.fail("test took longer than 120 seconds", kind="no progress")
+
+    def checkFinished(self) -> bool:
+        """Return whether clean-up has begun. Then helper threads of a test should end."""
+        return self._finished
+
+    # --- steps of a test ---
+
+    def seconds(self) -> float:
+        """Return the time since the cluster was created."""
+        return time.monotonic() - self._t0
+
+    def print(self, line: str) -> None:
+        """Print a line of the test."""
+        self._trial.out(line)
+
+    def fail(self, message: str, facts: str = "", *, kind: FailureKind = "", cause: str = "") -> NoReturn:
+        """End the test with the lab's message and the facts of this run, like Fatalf in Go."""
+        when = f"at {self.seconds():.2f} s"
+        failure = LabFailure(message, f"{facts} {when}" if facts else when, cause=cause, kind=kind)
+        self._log(f"FAILED {failure}", "failure")
+        self._report(failure, background=False)
+        raise failure
+
+    def check(self) -> None:
+        """Raise the first failure that was found in the background, if there is one."""
+        if self._trial.failure is not None:
+            raise self._trial.failure
+
+    def sleep(self, seconds: float) -> None:
+        """Pause. A failure in the background ends the pause and is raised."""
+        if seconds < LONG_PAUSE:
+            self._trial.failed.wait(seconds)
+        else:
+            with self._checks.step(f"sleep {seconds:.3g} s"):
+                self._trial.failed.wait(seconds)
+        self.check()
 
     def randstring(self, n: int) -> str:
         """Return n random characters."""
         return "".join(self.rng.choices(string.ascii_letters + string.digits + "-_", k=n))
+
+    # --- the network ---
+
+    def setunreliable(self, unrel: bool) -> None:
+        """Set whether the network delays and drops messages."""
+        self.net.Reliable(not unrel)
+
+    def setlongreordering(self, longrel: bool) -> None:
+        """Set whether the network holds back replies, so that others overtake them."""
+        self.net.LongReordering(longrel)
+
+    # --- counting ---
+
+    def rpcTotal(self) -> int:
+        """Return how many RPCs were sent, including those to unreachable servers."""
+        return self.net.GetTotalCount()
+
+    def bytesTotal(self) -> int:
+        """Return the total size of all args and delivered replies, in bytes."""
+        return self.net.GetTotalBytes()
+
+    def _count_commands(self) -> int:
+        """Return the last figure of the result line, counted from the start of the servers."""
+        return self._client_operations
+
+    def _take_figures(self) -> Figures:
+        t, rpcs, nbytes, commands = self._at_begin or (self._t0, 0, 0, 0)
+        figures = self._figures_class(
+            seconds=time.monotonic() - t,
+            servers=sum(group.n for group in self._groups),
+            rpcs=self.rpcTotal() - rpcs,
+            bytes=self.bytesTotal() - nbytes,
+            commands=self._count_commands() - commands,
+        )
+        self._trial.figures = self._trial.figures or figures
+        return figures
+
+    # --- groups ---
 
     def _number_group(self, n: int) -> range:
         """Return the numbers of the n servers of a new group."""
@@ -63,7 +220,118 @@ class Cluster(Supervisor):
         self._numbers_of_groups.append(range(first, first + n))
         return self._numbers_of_groups[-1]
 
-    # --- ending servers ---
+    @contextlib.contextmanager
+    def _starting(self) -> Iterator[None]:
+        """Clean up if the servers cannot be started, because the test's `with` block has not begun yet."""
+        self._trial.clean_up = lambda e: self.cleanup()
+        try:
+            yield
+        except BaseException:
+            self.cleanup()
+            raise
+
+    def _add(self, group: GroupType) -> GroupType:
+        """Make a new group known to clean-up and to the observer. Its servers have not been started."""
+        group._prepare()
+        self._groups.append(group)
+        if len(self._groups) == 1:
+            self._observer.began_trial(group.n)
+        else:
+            self._note(f"add {group.name}: servers {list(group.numbers)}")
+        self._observer.added_group(group.numbers, group.name)
+        return group
+
+    # --- the log, and failures in other threads ---
+
+    def _note(self, event: str, kind: StepKind = "", server: int | None = None) -> None:
+        """Add a line to the log, and show it to the observer."""
+        self._log(event, kind, server)
+        self._observer.noted(event)
+
+    def _log(self, event: str, kind: StepKind, server: int | None = None) -> None:
+        self._trial.events.append(Step(self.seconds(), event, kind, server))
+
+    def _report(self, failure: BaseException, *, background: bool) -> None:
+        """Inform the observer of a failure, once."""
+        if failure is not self._reported:
+            self._reported = failure
+            text = str(failure) if isinstance(failure, LabFailure) else describe_exception(failure)
+            self._observer.failed(text, background)
+
+    def _fail_later(self, failure: LabFailure) -> None:
+        self._log(f"FAILED in the background: {failure}", "failure")
+        self._report(failure, background=True)
+        self._trial.fail_later(failure)
+
+    def _thread_died(self, args: threading.ExceptHookArgs) -> None:
+        """Handle an exception that ended a thread. This is threading.excepthook until clean-up."""
+        thread, e = args.thread, args.exc_value
+        if thread in self._threads_before:
+            self._excepthook_before(args)
+            return
+        if isinstance(e, Crashed):
+            return
+        name = thread.name if thread else "unknown"
+        if isinstance(e, SystemExit):
+            # As always in Python, it ends only its thread. A method that the harness calls must not do this.
+            modules = {frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(args.exc_traceback)}
+            if not modules.isdisjoint(self._callers) and not self._finished and self._trial.failure is None:
+                error = f"thread {name!r} called sys.exit({e.code!r}), which ends the whole program in the lab"
+                self._fail_later(LabFailure(error, innermost_line(args.exc_traceback), cause="exit"))
+        elif isinstance(e, LabFailure):
+            self._fail_later(e)
+        elif e is not None and (self._trial.failure is None or self._trial.failure.__cause__ is not e):
+            what, where = describe_exception(e), innermost_line(args.exc_traceback)
+            server = _server_of(args.exc_traceback)
+            self._observer.died(server, name, what, where)
+            failure = LabFailure(
+                f"thread {name!r} died: {what}",
+                f"{self._where_is(server)}{where}, at {self.seconds():.2f} s",
+                cause="memory" if isinstance(e, MemoryError) else "died",
+            )
+            failure.__cause__ = e
+            self._fail_later(failure)
+
+    def _where_is(self, server: int | None) -> str:
+        """Return the words that tell a server from those with the same `me`, if there are any."""
+        group = next((group for group in self._groups if server in group.numbers), None)
+        return f"at server {server} of {group.name}, " if group and len(self._groups) > 1 else ""
+
+    def _note_end(self, e: BaseException) -> None:
+        """Log the exception that ends the test, and where the solution's threads are."""
+        if isinstance(e, KeyboardInterrupt):
+            self._interrupted = True
+            self._observer.noted("interrupted by Ctrl-C")
+        else:
+            self._report(e, background=False)
+        places = self._trial.host.places(self._threads())
+        for line in self._trial.log_end(self.seconds(), type(e).__name__, places):
+            self._observer.noted(line)
+
+    # --- clean-up ---
+
+    def cleanup(self) -> None:
+        """Kill all servers, end the network, and end the test's threads. Failures are kept, not raised."""
+        if self._finished or self._is_abandoned():
+            return
+        self._finished = True
+        self._observer.ended_trial()
+        self._take_figures()
+        kills = [kill for group in self._groups for kill in group._start_kills()]
+        self.net.Cleanup()
+        self._release_threads()
+        self._await_kills(kills)
+        is_kill_stuck = any(kill.is_alive() for kill in kills)  # then the threads that go on are only its consequence
+        self._trial.host.close()
+        end_waits(self._left_to_harness())
+        leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
+        try:
+            culprits = [] if is_kill_stuck else self._should_have_ended(leaked)
+            for line in warn_of_leaks(culprits):  # raises LeakWarning with -W error
+                self._note(line)
+        finally:
+            self._trial.leaked += end_threads(leaked, self._threads) if leaked else []
+            threading.excepthook = self._excepthook_before
 
     def _start_kill(self, instance: Instance, kill: Callable[[Instance], None]) -> threading.Thread:
         """Call `kill` in a new thread, because it never returns from a server with a deadlock."""
@@ -86,35 +354,9 @@ class Cluster(Supervisor):
                 LabFailure(f"Kill has not returned for {KILL_PATIENCE:g} s", places, cause="deadlock", kind="no return")
             )
 
-    # --- ending the test ---
-
-    def _note_end(self, e: BaseException) -> None:
-        """Log the exception that ends the test, and where the solution's threads are."""
-        if isinstance(e, KeyboardInterrupt):
-            self._interrupted = True
-            self._observer.noted("interrupted by Ctrl-C")
-        else:
-            self._report(e, background=False)
-        places = self._trial.host.places(self._threads())
-        for line in self._trial.log_end(self.seconds(), type(e).__name__, places):
-            self._observer.noted(line)
-
-    def _end_all(self, kills: list[threading.Thread]) -> None:
-        """End the network, wait for the Kills of all servers, and end the test's threads."""
-        self.net.Cleanup()
-        self._release_threads()
-        self._await_kills(kills)
-        is_kill_stuck = any(kill.is_alive() for kill in kills)  # then the threads that go on are only its consequence
-        self._trial.host.close()
-        end_waits(self._left_to_harness())
-        leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
-        try:
-            culprits = [] if is_kill_stuck else self._should_have_ended(leaked)
-            for line in warn_of_leaks(culprits):  # raises LeakWarning with -W error
-                self._note(line)
-        finally:
-            self._trial.leaked += end_threads(leaked, self._threads) if leaked else []
-            threading.excepthook = self._excepthook_before
+    def _threads(self) -> list[threading.Thread]:
+        """Return the running threads that were started during this test."""
+        return [t for t in threading.enumerate() if t not in self._threads_before]
 
     def _release_threads(self) -> None:
         """Let the threads go on that wait for the harness, and those of clients end. The network has ended."""
@@ -136,57 +378,7 @@ class Cluster(Supervisor):
         return self._threads() if self._without_kill else []
 
 
-@dataclass
-class _Link:
-    """An end that does not lie within a group."""
-
-    endname: str
-    sender: Instance
-    receiver: int
-    is_allowed: bool = True
-
-
-class Links:
-    """The ends of clients, and those between groups. Servers and clients appear with their numbers in the trial.
-
-    An end works while both sides are connected, its sender has not crashed, and the test has not forbidden it.
-    """
-
-    def __init__(self, net: labrpc.Network, observer: Observer, routes: Routes) -> None:
-        self._net = net
-        self._routes = routes
-        self._observer = observer
-        self._links: list[_Link] = []
-        self._connected: set[int] = set()
-
-    def add(self, endname: str, sender: Instance, receiver: int) -> labrpc.ClientEnd:
-        """Return a new end, of which the observer has learned."""
-        end = self._net.MakeEnd(endname)
-        self._net.Connect(endname, receiver)
-        self._routes[endname] = sender.number, receiver
-        self._observer.made_end(endname, sender.number, sender.incarnation, receiver)
-        self._links.append(link := _Link(endname, sender, receiver))
-        self._update(link)
-        return end
-
-    def set_connected(self, number: int, yes: bool) -> None:
-        if yes:
-            self._connected.add(number)
-        else:
-            self._connected.discard(number)
-        for link in self._links:
-            if number in (link.sender.number, link.receiver):
-                self._update(link)
-        if yes:  # the ends of a crashed instance are disabled for good
-            self._links = [link for link in self._links if link.sender.number != number or not link.sender.is_killed]
-
-    def allow(self, sender: Instance, receivers: Collection[int], allowed: Collection[int]) -> None:
-        """Of the sender's ends to the receivers, allow those to the `allowed` ones, and forbid the others."""
-        for link in self._links:
-            if link.sender is sender and link.receiver in receivers:
-                link.is_allowed = link.receiver in allowed
-                self._update(link)
-
-    def _update(self, link: _Link) -> None:
-        are_connected = {link.sender.number, link.receiver} <= self._connected
-        self._net.Enable(link.endname, link.is_allowed and are_connected and not link.sender.is_killed)
+def _server_of(tb: types.TracebackType | None) -> int | None:
+    """Return the server in whose code an exception was raised, or None if it is unknown."""
+    frames = [frame for frame, _ in traceback.walk_tb(tb)]
+    return server_at(frames[-1]) if frames else None

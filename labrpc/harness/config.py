@@ -29,22 +29,15 @@ Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name cont
 
 from __future__ import annotations
 
-import contextlib
-import time
-import types
-from collections.abc import Callable, Iterator
-from typing import Any, Self, TypeVar
+from collections.abc import Callable
+from typing import Any, Self
 
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.group import Group
 from labrpc.harness.observer import Observer
-from labrpc.harness.trial import BaseTrial, Figures, Host, Makers
+from labrpc.harness.trial import BaseTrial, Host, Makers
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
-
-TIME_LIMIT = 120.0  # s for one test
-
-GroupType = TypeVar("GroupType", bound=Group)
 
 
 class Trial(BaseTrial):
@@ -72,151 +65,19 @@ class Trial(BaseTrial):
         return Config(self, n, unreliable)
 
 
-class BaseConfig(Cluster):
-    """A test's groups of servers, its beginning and its end. Each method can raise LabFailure.
-
-    `n` is the size of the first group. A subclass adds and starts its groups inside `_starting`.
-    """
-
-    _long_delays = False  # whether a Call to an unreachable server can take seconds
-    _figures_class = Figures
-
-    def __init__(self, trial: BaseTrial, n: int) -> None:
-        trial.host.prepare(n)
-        Cluster.__init__(self, trial)
-        self._groups: list[Group] = []
-        self._passed = False  # whether the test reached `end` in time
-        self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
-
-    @contextlib.contextmanager
-    def _starting(self) -> Iterator[None]:
-        """Clean up if the servers cannot be started, because the test's `with` block has not begun yet."""
-        self._trial.clean_up = lambda e: self.cleanup()
-        try:
-            yield
-        except BaseException:
-            self.cleanup()
-            raise
-
-    def _add(self, group: GroupType) -> GroupType:
-        """Make a new group known to clean-up and to the observer. Its servers have not been started."""
-        group._prepare()
-        self._groups.append(group)
-        if len(self._groups) == 1:
-            self._observer.began_trial(group.n)
-        else:
-            self._note(f"add {group.name}: servers {list(group.numbers)}")
-        self._observer.added_group(group.numbers, group.name)
-        return group
-
-    def _where_is(self, server: int | None) -> str:
-        group = next((group for group in self._groups if server in group.numbers), None)
-        return f"at server {server} of {group.name}, " if group and len(self._groups) > 1 else ""
-
-    def __enter__(self) -> Self:
-        self._trial.clean_up = lambda e: self.__exit__(type(e), e, e.__traceback__)
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, e: BaseException | None, tb: types.TracebackType | None
-    ) -> None:
-        if self._is_abandoned():
-            return
-        if e is not None:
-            self._note_end(e)
-        self.cleanup()
-        if e is None:
-            self.check()
-            if not self._passed:
-                self.checkTimeout()
-
-    # --- beginning and end ---
-
-    def begin(self, description: str) -> None:
-        """Print the first line of a test, which ends with three dots, and start its figures."""
-        self.print(description if description.endswith("...") else f"{description} ...")
-        self._note(f"begin {description}")
-        self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self._count_commands())
-
-    def end(self) -> None:
-        """Print the lab's result line, unless a failure in the background or the time limit ends the test here."""
-        self.check()
-        self.checkTimeout()
-        self._passed = True
-        figures = self._take_figures()
-        self._note(f"end {figures}")
-        self.print(self._result_line(figures))
-
-    def _result_line(self, figures: Figures) -> str:
-        return f"  ... Passed --  {figures}"
-
-    def checkTimeout(self) -> None:
-        """Fail the test if it has taken more than 120 s."""
-        if self.seconds() > TIME_LIMIT:
-            self.fail("test took longer than 120 seconds", kind="no progress")
-
-    def checkFinished(self) -> bool:
-        """Return whether clean-up has begun. Then helper threads of a test should end."""
-        return self._finished
-
-    def cleanup(self) -> None:
-        """Kill all servers, end the network, and end the test's threads. Failures are kept, not raised."""
-        if self._finished or self._is_abandoned():
-            return
-        self._finished = True
-        self._observer.ended_trial()
-        self._take_figures()
-        self._end_all([kill for group in self._groups for kill in group._start_kills()])
-
-    # --- the network ---
-
-    def setunreliable(self, unrel: bool) -> None:
-        """Set whether the network delays and drops messages."""
-        self.net.Reliable(not unrel)
-
-    def setlongreordering(self, longrel: bool) -> None:
-        """Set whether the network holds back replies, so that others overtake them."""
-        self.net.LongReordering(longrel)
-
-    # --- counting ---
-
-    def rpcTotal(self) -> int:
-        """Return how many RPCs were sent, including those to unreachable servers."""
-        return self.net.GetTotalCount()
-
-    def bytesTotal(self) -> int:
-        """Return the total size of all args and delivered replies, in bytes."""
-        return self.net.GetTotalBytes()
-
-    def _count_commands(self) -> int:
-        """Return the last figure of the result line, counted from the start of the servers."""
-        return self._client_operations
-
-    def _take_figures(self) -> Figures:
-        t, rpcs, nbytes, commands = self._at_begin or (self._t0, 0, 0, 0)
-        figures = self._figures_class(
-            seconds=time.monotonic() - t,
-            servers=sum(group.n for group in self._groups),
-            rpcs=self.rpcTotal() - rpcs,
-            bytes=self.bytesTotal() - nbytes,
-            commands=self._count_commands() - commands,
-        )
-        self._trial.figures = self._trial.figures or figures
-        return figures
-
-
-class Config(BaseConfig, Group):
+class Config(Cluster, Group):
     """The servers and the network of a test. Each method can raise LabFailure, as the module's docstring says.
 
     A Config is also its own first group, so it has `servers`, `start1`, `crash1`, `connect`, `disconnect`, `partition`
     and `make_client`. It inherits `sleep`, `seconds`, `fail`, `check`, `print`, `rng` and `randstring` as well.
     """
 
+    _long_delays = False  # whether a Call to an unreachable server can take seconds
+
     def __init__(self, trial: BaseTrial, n: int, unreliable: bool) -> None:
-        BaseConfig.__init__(self, trial, n)
+        Cluster.__init__(self, trial, n)
         Group.__init__(self, self, n)
-        self.groups = self._groups
-        self._add(self)
+        self.groups: list[Group] = [self._add(self)]
         with self._starting():
             self.setunreliable(unreliable)
             self.net.LongDelays(self._long_delays)
@@ -228,5 +89,6 @@ class Config(BaseConfig, Group):
     def add_group(self, n: int, *arguments: Any) -> Group:
         """Start and connect n further servers, which are only each other's peers. Make gets the `arguments`, too."""
         group = self._add(Group(self, n, arguments))
+        self.groups.append(group)
         group._start_all()
         return group

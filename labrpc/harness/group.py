@@ -38,6 +38,8 @@ class Group:
         self.numbers = cluster._number_group(n)
         self.connected = [False] * n
         self._cluster = cluster
+        self._trial, self._observer = cluster._trial, cluster._observer
+        self._links, self._routes = cluster._links, cluster._routes
         self._arguments = arguments
         self._mu = threading.Lock()  # guards the next four lists
         self._instances: list[Instance | None] = [None] * n  # None while a server is down
@@ -66,7 +68,7 @@ class Group:
         """Crash server i. Its saved state survives."""
         cluster, number = self._cluster, self.numbers[i]
         if self._instances[i]:
-            cluster._observer.crashed(number)
+            self._observer.crashed(number)
         self._cut(i)
         # Remove the server before its state is copied. Otherwise a handler could save something afterwards, and reply.
         cluster.net.DeleteServer(number)
@@ -79,7 +81,7 @@ class Group:
             cluster._note(f"crash {number}", "crash", number)
             instance.is_killed = True
             # Without self._mu: Kill may wait for a thread of the solution that waits for the harness.
-            if not cluster._trial.host.crash(instance.made):
+            if not self._trial.host.crash(instance.made):
                 cluster._await_kills([cluster._start_kill(instance, self._kill)])
             cluster.check()
         with self._mu:
@@ -96,18 +98,18 @@ class Group:
         cluster, number = self._cluster, self.numbers[i]
         # With new names, an old instance of server i can never send again: only the new ends are enabled from now on.
         for endname in self._endnames[i]:
-            del cluster._routes[endname]
+            del self._routes[endname]
         self._endnames[i] = [cluster.randstring(20) for _ in range(self.n)]
         ends = []
         for receiver, endname in zip(self.numbers, self._endnames[i], strict=True):
             ends.append(cluster.net.MakeEnd(endname))
             cluster.net.Connect(endname, receiver)
-            cluster._routes[endname] = number, receiver
+            self._routes[endname] = number, receiver
 
         self._incarnations[i] += 1
         instance = Instance(number, self._incarnations[i])
-        cluster._observer.started(number, instance.incarnation, self._endnames[i])
-        saves = functools.partial(cluster._observer.saved, number, instance.incarnation)
+        self._observer.started(number, instance.incarnation, self._endnames[i])
+        saves = functools.partial(self._observer.saved, number, instance.incarnation)
         with self._mu:
             saved = self._saved[i]
             persister = self._saved[i] = saved.Copy(saves) if saved else Persister(saves)
@@ -124,7 +126,7 @@ class Group:
     ) -> list[labrpc.Service]:
         """Let the solution make server i, and `_keep` it. Return its RPC handlers. Each lab overrides this."""
         instance.made = self._make("server", instance, ends, i, persister, *self._arguments)
-        service = self._cluster._trial.host.service(instance.made)
+        service = self._trial.host.service(instance.made)
         if not has_kill(instance.made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
             self._crashers[instance] = Crasher(instance.made, ends, persister)
             self._cluster._without_kill.append(self._crashers[instance])
@@ -133,7 +135,7 @@ class Group:
 
     def _make(self, role: str, instance: Instance, *args: Any) -> Any:
         """Call the solution's function for a role, and return the object that it has made."""
-        trial = self._cluster._trial
+        trial = self._trial
         if role not in trial.makers:
             raise LookupError(f"the lab names no function of the solution that makes a {role}")
         name = getattr(trial.makers[role], "__name__", role)
@@ -168,7 +170,7 @@ class Group:
             cluster.check()
             arguments = [*map(short_repr, method.args), *(f"{k}={short_repr(v)}" for k, v in method.keywords.items())]
             with cluster._checks.step(f"{instance}: {name}({', '.join(arguments)})") as step:
-                result = cluster._trial.open_calls.run(name, method)
+                result = self._trial.open_calls.run(name, method)
                 step.result = short_repr(result)
             cluster.check()  # the call may have returned only because a handler has died
         else:
@@ -186,7 +188,7 @@ class Group:
 
     def _connect(self, i: int) -> None:
         """Connect server i, without a line in the log."""
-        self._cluster._observer.connected(self.numbers[i], True)
+        self._observer.connected(self.numbers[i], True)
         self._set_connected(i, True)
         for j in range(self.n):
             if self.connected[j]:
@@ -196,7 +198,7 @@ class Group:
     def disconnect(self, i: int) -> None:
         """Disconnect server i from all servers, and from the clients of `make_client`."""
         self._cluster._note(f"disconnect {self.numbers[i]}", "disconnect", self.numbers[i])
-        self._cluster._observer.connected(self.numbers[i], False)
+        self._observer.connected(self.numbers[i], False)
         self._cut(i)
 
     def partition(self, one: Collection[int], other: Collection[int]) -> None:
@@ -206,9 +208,9 @@ class Group:
         """
         sides = self._numbers_of(one), self._numbers_of(other)
         self._cluster._note(f"partition {sides[0]} from {sides[1]}")
-        self._cluster._observer.partitioned(*sides)
+        self._observer.partitioned(*sides)
         for i in (*one, *other):
-            self._cluster._observer.connected(self.numbers[i], True)
+            self._observer.connected(self.numbers[i], True)
             self._set_connected(i, True)
         for i in {*one, *other}:
             for j in {*one, *other}:
@@ -230,7 +232,7 @@ class Group:
 
     def _set_connected(self, i: int, yes: bool) -> None:
         self.connected[i] = yes
-        self._cluster._links.set_connected(self.numbers[i], yes)
+        self._links.set_connected(self.numbers[i], yes)
 
     def _enable(self, i: int, j: int, enabled: bool) -> None:
         """Set whether server i can send requests to server j."""
@@ -246,10 +248,10 @@ class Group:
         """
         cluster = self._cluster
         instance = Instance(next(cluster._client_numbers), 1)
-        cluster._links.set_connected(instance.number, True)
+        self._links.set_connected(instance.number, True)
         ends = self._ends_from(instance)
         instance.made = self._make("client", instance, ends, *arguments)
-        if isinstance(cluster._trial.host.service(instance.made), labrpc.Service):  # not a proxy for another process
+        if isinstance(self._trial.host.service(instance.made), labrpc.Service):  # not a proxy for another process
             cluster._client_crashers.append(Crasher(instance.made, ends))
         return Proxy(instance, self._call)
 
@@ -266,12 +268,11 @@ class Group:
         instance = instance_of(client)
         allowed = list(self.numbers) if to is None else self._numbers_of(to)
         self._cluster._note(f"{instance} reaches {allowed} of {list(self.numbers)}")
-        self._cluster._links.allow(instance, self.numbers, allowed)
+        self._links.allow(instance, self.numbers, allowed)
 
     def disconnect_client(self, client: Any) -> None:
         """Cut a client off from all servers of this group."""
         self.connect_client(client, ())
 
     def _ends_from(self, sender: Instance) -> list[labrpc.ClientEnd]:
-        cluster = self._cluster
-        return [cluster._links.add(cluster.randstring(20), sender, receiver) for receiver in self.numbers]
+        return [self._links.add(self._cluster.randstring(20), sender, receiver) for receiver in self.numbers]

@@ -33,6 +33,11 @@ Caller = Callable[[Instance, str, "functools.partial[Any]"], Any]
 """Calls a method for a test, given the instance, the method's name, and the method with its arguments."""
 
 
+def is_method(attribute: object) -> bool:
+    """Whether an attribute of the solution's object is a method, and not data that happens to be callable."""
+    return isinstance(attribute, (MethodType, FunctionType, functools.partial))
+
+
 class Proxy:
     """An instance as a test uses it. Attributes are those of the solution's object, and `call` calls methods."""
 
@@ -44,8 +49,7 @@ class Proxy:
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._proxied_instance.made, name)
-        is_method = isinstance(value, (MethodType, FunctionType, functools.partial))
-        return _Method(self._proxied_instance, name, value, self._call_through_harness) if is_method else value
+        return _Method(self._proxied_instance, name, value, self._call_through_harness) if is_method(value) else value
 
     def __setattr__(self, name: str, value: Any) -> None:
         setattr(self._proxied_instance.made, name, value)

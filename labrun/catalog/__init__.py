@@ -1,6 +1,7 @@
 """The list of labs, and the lab and the part to which a test belongs.
 
-A lab has two places: its package for students, and its folder here. All other code learns of it from its `Lab` record.
+A lab has three places: its package for students, its record here, and its tools in labrun.labs. All other code learns
+of the lab from its record.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from labrun.trial_id import function_in
 LABS = tuple(
     lab
     for lab in (lab2.LAB, lab3.LAB, lab4.CONTROLLER_LAB, lab4.SHARDED_LAB)
-    if not lab.first_handout or (lab.home / lab.package / "_harness").is_dir()
+    if lab is lab2.LAB or (lab.home / lab.package / "_harness").is_dir()
 )
 """The labs of this project, without those that a handout omits. A lab comes after those on which it builds."""
 

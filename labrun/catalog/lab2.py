@@ -1,6 +1,6 @@
-"""Lab 2, Raft: its record, and in the folders beside this file all tools that know the protocol."""
+"""The record of lab 2, Raft."""
 
-from labrun.catalog.record import EntryPoint, File, Lab, Lazy, Part, Piece
+from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 RAFT = Piece(
@@ -8,16 +8,7 @@ RAFT = Piece(
     option="--raft",
     help="the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module "
     "(default: the ini setting raft, or raft/raft.py)",
-    entry_points=(
-        EntryPoint(
-            "raft",
-            "Make",
-            "peers, me, persister, applyCh",
-            noun="server",
-            method="GetState",
-            before_recording=Lazy("labrun.labs.lab2.apply_messages:follow_channel"),
-        ),
-    ),
+    entry_points=(EntryPoint("raft", "Make", "peers, me, persister, applyCh", noun="server", method="GetState"),),
     files=(File("raft/raft.py", "raft/skeleton.py"),),
     usual_files=("raft.py", "raft/raft.py", "myraft.py"),
     setting="raft",
@@ -29,13 +20,14 @@ RAFT = Piece(
             *("349c9c954ffe0141", "a590aa2c0b08ede4"),  # 79d03a1
             *("194eb583a27f789a", "ce1ee639d49d724b"),  # b7ef8d7
             *("c5ca56a30c7c2f68", "ce1ee639d49d724b"),  # e33de1a
-            *("af356b0dfa79e24f", "6be324554d262f28"),  # 3e1d70c
+            *("af356b0dfa79e24f", "6be324554d262f28"),  # 3e1d70c and 4856d3b
         }
     ),
 )
 
 LAB = Lab(
     name="lab 2",
+    number=2,
     home=HOME,
     tests=TESTS,
     parts=(
@@ -52,20 +44,13 @@ LAB = Lab(
     package="raft",
     harness="raft.config",
     harness_modules=("raft.api", "raft.config", "raft.persister"),
-    judge=Lazy("labrun.labs.lab2.isolated.judge:RaftJudge"),
-    hunts=Lazy("labrun.labs.lab2.hunt.parts:PLANS"),
-    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
-    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
-    examined_trial=Lazy("labrun.labs.lab2.diagnoses.trial_index:TrialIndex"),
-    detectors=Lazy("labrun.labs.lab2.diagnoses:DETECTORS"),
-    inspections=Lazy("labrun.labs.lab2.diagnoses:INSPECTIONS"),
+    tools="labrun.labs.lab2.tools:RaftTools",
+    has_hunts=True,
     inspected_tests=(
         *("TestReElection2A", "TestManyElections2A"),
         *("TestFailNoAgree2B", "TestRejoin2B", "TestBackup2B"),
         *("TestPersist12C", "TestPersist22C", "TestUnreliableAgree2C"),
         *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D", "TestSnapshotInit2D"),
     ),
-    narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

@@ -1,7 +1,7 @@
-"""Lab 3, a key/value service on Raft: its record, and beside this file all tools that know the service."""
+"""The record of lab 3, a key/value service on Raft."""
 
 from labrun.catalog import lab2
-from labrun.catalog.record import EntryPoint, File, Lab, Lazy, Part, Piece
+from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 SERVICE = Piece(
@@ -23,6 +23,7 @@ SERVICE = Piece(
 
 LAB = Lab(
     name="lab 3",
+    number=3,
     home=HOME,
     tests=TESTS,
     parts=(
@@ -41,16 +42,9 @@ LAB = Lab(
     package="kvraft",
     harness="kvraft.config",
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
-    judge=Lazy("labrun.labs.lab3.isolated.judge:ServiceJudge"),
-    hunts=Lazy("labrun.labs.lab3.hunt:PLANS"),
-    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
-    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
-    examined_trial=Lazy("labrun.labs.lab3.service_index:ServiceTrial"),
-    detectors=Lazy("labrun.labs.lab3.diagnoses:DETECTORS"),
-    inspections=Lazy("labrun.labs.lab3.diagnoses:INSPECTIONS"),
+    tools="labrun.labs.lab3.tools:ServiceTools",
+    has_hunts=True,
     inspected_tests=("TestUnreliableOneKey3A", "TestOnePartition3A", "TestSnapshotRPC3B"),
-    narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

@@ -1,10 +1,10 @@
-"""Lab 4, a sharded key/value service: its records, and beside this file all tools that know about shards.
+"""The records of lab 4, a sharded key/value service.
 
 Each part has a record of its own, because the parts differ in their pieces and in their harness.
 """
 
 from labrun.catalog import lab2, lab3
-from labrun.catalog.record import EntryPoint, File, Lab, Lazy, Part, Piece
+from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 _MODULES = ("server", "client", "common")
@@ -45,25 +45,18 @@ SHARDED_SERVICE = Piece(
 
 CONTROLLER_LAB = Lab(
     name="lab 4A",
+    number=4,
     home=HOME,
     tests=TESTS,
     parts=(Part("4A", "the shard controller", "test_4a.py", weight=1, saves_state=True, current_names=("5A",)),),
     pieces=(lab2.RAFT, CONTROLLER),
     pages=("shardkv.md",),
-    first_handout="4A",
     package="shardctrler",
     harness="shardctrler.config",
     harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
-    judge=Lazy("labrun.labs.lab4.isolated.judge:ControllerJudge"),
-    hunts=Lazy("labrun.labs.lab4.hunt.parts:PLANS"),
-    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
-    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
-    examined_trial=Lazy("labrun.labs.lab4.diagnoses.sharded_trial:ShardedTrial"),
-    detectors=Lazy("labrun.labs.lab4.diagnoses:DETECTORS_OF_CONTROLLER"),
-    inspections=Lazy("labrun.labs.lab4.diagnoses:INSPECTIONS"),
+    tools="labrun.labs.lab4.tools:ControllerTools",
+    has_hunts=True,
     inspected_tests=("TestBasic",),
-    narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"TestHunt4A|\.check_groups\(|(?s:\.makeClient\(.*\.(Join|Leave|Move|Query)\()",
     yields_parts=True,
     sign_of_package="between the harness and a shard controller",
@@ -71,6 +64,7 @@ CONTROLLER_LAB = Lab(
 
 SHARDED_LAB = Lab(
     name="lab 4B",
+    number=4,
     home=HOME,
     tests=TESTS,
     parts=(
@@ -79,22 +73,13 @@ SHARDED_LAB = Lab(
     pieces=(lab2.RAFT, CONTROLLER, SHARDED_SERVICE),
     pages=CONTROLLER_LAB.pages,
     optional_tests=("TestChallenge1Delete", "TestChallenge2Unaffected", "TestChallenge2Partial"),
-    first_handout=CONTROLLER_LAB.first_handout,
     package="shardkv",
     harness="shardkv.config",
     harness_modules=(*CONTROLLER_LAB.harness_modules, "shardkv.api", "shardkv.config", "shardkv.workload"),
-    judge=Lazy("labrun.labs.lab4.isolated.judge:ShardJudge"),
-    hunts=Lazy("labrun.labs.lab4.hunt.parts:PLANS"),
-    rules=Lazy("labrun.labs.lab2.rules:Monitor"),
-    extended_rules=Lazy("labrun.labs.lab2.rules:EXTENDED_RULES"),
-    newest_rules=Lazy("labrun.labs.lab2.rules:NEWEST_RULES"),
-    examined_trial=Lazy("labrun.labs.lab4.diagnoses.sharded_trial:ShardedTrial"),
-    detectors=Lazy("labrun.labs.lab4.diagnoses:DETECTORS"),
-    inspections=Lazy("labrun.labs.lab4.diagnoses:INSPECTIONS"),
+    tools="labrun.labs.lab4.tools:ShardTools",
+    has_hunts=True,
     inspected_tests=("TestJoinLeave", "TestMissChange"),
-    narrator=Lazy("labrun.labs.lab2.narrator:RaftNarrator"),
     sign_of_tests=r"TestHunt4B|shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
     yields_parts=True,
     sign_of_package="def use_controller(",
-    tracks=Lazy("labrun.labs.lab4.ownership:describe_ownership"),
 )

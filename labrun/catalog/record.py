@@ -1,38 +1,14 @@
 """The record that describes a lab to the code that runs, checks and grades its tests.
 
 The defaults know no protocol, so an instructor's own lab (labrun.catalog.own) needs only its parts and its solution.
-Records contain only data, and refer to code with `Lazy`: pytest reads them in every project of its environment.
+Records contain only data, because pytest reads them in every project of its environment.
 """
 
 from __future__ import annotations
 
-import pkgutil
 import posixpath
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from labrun.hunt.plan import Plan
-    from labrun.isolated.judge.judge import Judge
-    from labwatch.findings.evidence import Evidence
-    from labwatch.findings.finding import Detector
-    from labwatch.groups import Rules
-    from labwatch.views.narrator import Narrator
-
-T = TypeVar("T")
-
-
-@dataclass(frozen=True)
-class Lazy(Generic[T]):
-    """A reference to a class or function, which is imported when it is needed."""
-
-    name: str  # "module:attribute"
-
-    def load(self) -> T:
-        return cast(T, pkgutil.resolve_name(self.name))
 
 
 @dataclass(frozen=True)
@@ -57,7 +33,6 @@ class EntryPoint:
     module: str = ""  # a module beside the piece's main file that may define it
     noun: str = ""  # for what it makes, in messages about fields (labwatch.state.recording.Part); by default the role
     method: str = ""  # by which the recorder recognises the object while the function makes it
-    before_recording: Lazy[Any] | None = None  # a labwatch.state.recorder.BeforeMake
 
     def __str__(self) -> str:
         return f"{self.name}({self.parameters})"
@@ -122,13 +97,13 @@ class Lab:
     """A lab: its parts, the pieces that students write, its harness, and the tools that know its protocol."""
 
     name: str
+    number: int = 0  # the records of one lab's parts share it; 0 for an instructor's own lab
     home: Path  # the folder to which the files of its pieces are relative
     tests: Path  # the folder with the files of its parts
     parts: tuple[Part, ...]
     pieces: tuple[Piece, ...]  # each builds on those before it; the last one is the lab's subject
     pages: tuple[str, ...] = ()  # for students: pages of the manual, or for an instructor's lab files in `home`
     optional_tests: tuple[str, ...] = ()  # a grading and --check leave them out, unless the policy gives them points
-    first_handout: str = ""  # the first part whose handout has the lab's package; "" if every handout has it
 
     package: str = ""  # for students, with the harness and the reference solution
     harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
@@ -137,23 +112,18 @@ class Lab:
     yields_parts: bool = False  # whether a course's tests without this sign keep the names of the parts for themselves
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
-    judge: Lazy[type[Judge]] = Lazy("labrun.isolated.judge.judge:Judge")  # runs the harness with --isolate
-    hunts: Lazy[Mapping[str, Plan]] | None = None  # by part
-    rules: Lazy[Callable[..., Rules]] | None = None  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor
-    extended_rules: Lazy[frozenset[str]] | None = None  # the rules that a policy may forgive; None without rules
-    newest_rules: Lazy[frozenset[str]] | None = None  # those of them that count only with --extended-rules all
-    examined_trial: Lazy[Callable[[Evidence], Any]] = Lazy("labwatch.findings.examined_trial:PlainTrial")
-    detectors: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:DETECTORS")  # which get an examined trial
-    inspections: Lazy[Sequence[Detector[Any]]] = Lazy("labwatch.detectors:INSPECTIONS")  # also for trials that pass
+    tools: str = "labrun.trials.tools:Tools"  # "module:class" of the tools that know the lab's protocol
+    has_hunts: bool = False  # whether the tools have a plan for each part (labrun.hunt.plan)
     inspected_tests: tuple[str, ...] = ()  # a few short ones of each part, which --check runs with --inspect
-    narrator: Lazy[type[Narrator[Any]]] = Lazy("labwatch.views.narrator:PlainNarrator")  # for columns and pictures
-    # Returns the "tracks" of a journal's header, given the harness's trial, its journal, and the trial's evidence().
-    tracks: Lazy[Callable[[Any, Any, Mapping[str, Any]], dict[str, Any]]] | None = None
 
     @property
     def subject(self) -> Piece:
         """The piece that students write in this lab."""
         return self.pieces[-1]
+
+    @property
+    def tools_package(self) -> str:
+        return self.tools.rpartition(".")[0]
 
     def part(self, name: str) -> Part | None:
         return next((part for part in self.parts if part.name == name), None)

@@ -34,6 +34,7 @@ from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.items.inspection_summary import INSPECTION_TITLE
 from labrun.lab_files import HOME, MANIFEST
 from labrun.solution.locate import find
+from labrun.trials.tools import tools_of
 from labrun.version import lab_version
 
 CONFTEST = "conftest.py"
@@ -142,7 +143,7 @@ class CheckSession:
         """Return the part that follows the selected ones in their lab, if the student has its tests and needs it."""
         last = next((part.name for part in reversed(parts) if part.name), "")
         lab = _lab_of(next(item for item in items if item.stash[TRIAL].part == last))
-        records = [other for other in LABS if other.pages == lab.pages] or [lab]  # a lab may have one for each part
+        records = [other for other in LABS if other.number == lab.number] or [lab]  # a lab may have one for each part
         names = [part.name for record in records for part in record.parts]
         later = names[names.index(last) + 1 :] if last in names else []
         needed = needed_parts(self._contained_parts(), self._parts_of_handout())
@@ -238,7 +239,8 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     lab = _lab_of(items[0])
     tests = tuple(dict.fromkeys(item.stash[TRIAL].test for item in items))
     described = lab.part(name)
-    has_hunt = lab.hunts is not None and name in lab.hunts.load()
+    has_hunt = lab.has_hunts and described is not None
+    rules = tools_of(lab).rules()
     of_lab = set(names_in_part(name)).difference(lab.optional_tests) if has_hunt else set()
     return Part(
         name,
@@ -246,9 +248,9 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         scenarios=frozenset(item.stash[TRIAL].test for item in items if item.get_closest_marker("hunt")),
         has_hunt=has_hunt,
         is_whole=bool(of_lab) and of_lab <= set(tests),
-        has_rules=lab.extended_rules is not None,
-        extended_rules=lab.extended_rules.load() if lab.extended_rules else frozenset(),
-        newest_rules=lab.newest_rules.load() if lab.newest_rules else frozenset(),
+        has_rules=rules is not None,
+        extended_rules=rules.extended if rules else frozenset(),
+        newest_rules=rules.newest if rules else frozenset(),
         weight=described.weight if described else Part.weight,
         inspected=frozenset(lab.inspected_tests),
     )

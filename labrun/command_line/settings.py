@@ -170,7 +170,7 @@ def _read(config: pytest.Config) -> Settings:
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
         (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
-        (hunt and lab.hunts is None, f"--hunt needs scenarios for the protocol, which {lab.name} does not have"),
+        (hunt and not lab.has_hunts, f"--hunt needs scenarios for the protocol, which {lab.name} does not have"),
         (which_half and lab is own_lab(config), f"--which-half needs a solution of two pieces, and {lab.name} has one"),
         (hunt and forgives, "--hunt needs the paper's rules: remove --paper-rules"),
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),

@@ -5,7 +5,7 @@ Each runs in its own simulated world, and is checked against the lab's checks an
 that fails is shrunk as long as it still fails in the same way. If none fails, the first one with a warning is shrunk.
 
     steps         scenarios and their steps, as data
-    plan          what a lab provides for the hunt of one part (`Lab.hunts`)
+    plan          what a lab provides for the hunt of one part (`HuntTools.hunts`)
     execute       run one scenario in one simulated world
     rounds        the order of the patterns, and which of them have reached their situations
     shrink        smaller variants of a scenario

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial
+from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial, hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
@@ -44,8 +44,7 @@ class Target:
 
     @functools.cached_property
     def plan(self) -> Plan:
-        assert self.solutions.lab.hunts is not None
-        return self.solutions.lab.hunts.load()[self.part]
+        return hunts_of(self.solutions.lab)[self.part]
 
     @functools.cached_property
     def habits(self) -> Habits:

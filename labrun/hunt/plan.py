@@ -6,12 +6,14 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
+from labrun.catalog.record import Lab
 from labrun.hunt.steps import Scenario, Step
 from labrun.record import Cause
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
+from labrun.trials.tools import tools_of
 from labrun.trials.virtual_time import VirtualTrial
 
 
@@ -138,3 +140,16 @@ class Plan(ABC):
             f"    with make_config({scenario.servers}{more}) as cfg:",
         ]
         return "\n".join([*head, *body, ""])
+
+
+@runtime_checkable
+class HuntTools(Protocol):
+    """The tools of a lab that has hunts."""
+
+    def hunts(self) -> Mapping[str, Plan]:
+        """Return the plan of each part's hunt."""
+
+
+def hunts_of(lab: Lab) -> Mapping[str, Plan]:
+    tools = tools_of(lab)
+    return tools.hunts() if isinstance(tools, HuntTools) else {}

@@ -6,5 +6,5 @@ Both kinds of server process run the solution with `solution_server`, and exchan
 with the judge.
 
 Nothing here knows a protocol. A lab adds its own messages and checks in subclasses of `Judge`, of the proxy `Server`,
-and of a process's `Maker` (`Lab.judge`).
+and of a process's `Maker` (`JudgeTools.judge`).
 """

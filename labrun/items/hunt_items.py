@@ -69,7 +69,7 @@ class HuntFailure(Exception):
 class HuntFile(pytest.File):
     def collect(self) -> Iterable[pytest.Item]:
         workers = getattr(self.config, "workerinput", {}).get("workercount", 1)
-        for part in (part.name for lab in wanted_labs(self.config) if lab.hunts for part in lab.parts):
+        for part in (part.name for lab in wanted_labs(self.config) if lab.has_hunts for part in lab.parts):
             for k in range(workers):
                 test = hunt_of(part)
                 item = HuntItem.from_parent(self, name=f"{test}[{id_of_trial(k)}]" if workers > 1 else test)

@@ -24,6 +24,7 @@ from labrun.lab_files import has_references
 from labrun.record import Cause, Record, facts_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
+from labrun.trials.tools import tools_of
 from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
@@ -153,7 +154,7 @@ class TrialReport:
 
     @property
     def _narrator(self) -> type[Narrator[Any]]:
-        return self._lab.narrator.load()
+        return tools_of(self._lab).narrator()
 
     @cached_property
     def _header(self) -> dict[str, Any]:
@@ -166,8 +167,8 @@ class TrialReport:
         except OSError:  # a file can no longer be read
             digest = ""
         evidence = trial.evidence() if trial else {}
-        if trial and self._journal and self._lab.tracks:
-            evidence["tracks"] = self._lab.tracks.load()(trial, self._journal, evidence)
+        if trial and self._journal and (tracks := tools_of(self._lab).tracks(trial, self._journal, evidence)):
+            evidence["tracks"] = tracks
         return {
             "test": record.test,
             "seed": record.seed,

@@ -43,7 +43,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         return Explanation()
     try:
         trial = examined_trial(run, seen, error)
-        found = present(trial, run.lab.detectors.load())
+        found = present(trial, run.tools.detectors())
     except Exception as e:
         return Explanation(causes=(shown(no_cause(e)),))
     if error is not None and cause_of(error) == "died":  # one line's exception is one mistake, whatever led to it
@@ -59,7 +59,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
 
 def shows(run: TrialRun, kind: str) -> bool:
     """Whether a detector of the lab finds something of this kind in the trial's journal."""
-    detectors = [detector for detector in run.lab.detectors.load() if detector.kind == kind]
+    detectors = [detector for detector in run.tools.detectors() if detector.kind == kind]
     if run.journal is None or not detectors:
         return False
     trial = examined_trial(run)
@@ -71,7 +71,7 @@ def examined_trial(
 ) -> Any:
     """Return the lab's model of a trial that has a journal."""
     assert run.journal is not None
-    return run.lab.examined_trial.load()(_evidence(run, run.journal, seen, error))
+    return run.tools.examine(_evidence(run, run.journal, seen, error))
 
 
 def _evidence(

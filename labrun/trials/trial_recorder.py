@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from labrpc.harness.stacks.source_files import parse
 from labrun.catalog.record import EntryPoint
+from labrun.trials.tools import Tools
 from labrun.watchers.wait_recorder import WaitRecorder
 from labsim import World
 from labsim.race.added_names import add_builtins
@@ -42,9 +43,8 @@ class TrialRecorder(Recorder):
     def note_waits(self, threads: Mapping[int, Blocked], until: float) -> None:
         self.sample(lambda now: self._waits.sample(threads, now, until - self._journal.origin, self._journal.origin))
 
-    def follow(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
-        before = entry.before_recording.load() if entry.before_recording else None
-        return self.following(cast(Part, entry.noun or entry.role), make, entry.method, before)
+    def follow(self, entry: EntryPoint, make: Callable[..., Any], tools: Tools) -> Callable[..., Any]:
+        return self.following(cast(Part, entry.noun or entry.role), make, entry.method, tools.before_make(entry.role))
 
     def compile(self, module: ModuleType, path: str, watched: bool) -> CodeType | None:
         """The world's compiler."""

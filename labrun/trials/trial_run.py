@@ -23,8 +23,9 @@ from labrun.lab_files import harness_of
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
 from labrun.solution.solutions import Solutions
+from labrun.trials.tools import Tools, tools_of
 from labrun.watchers.busy_loops import BusyLoop
-from labrun.watchers.rule_check import RuleCheck
+from labrun.watchers.rule_check import RuleCheck, RuleSet
 from labwatch import Journal
 from labwatch.source import Source
 from labwatch.source.lines import CallSite
@@ -147,13 +148,18 @@ class TrialRun(ABC):
 
     def follow_rules(self, journal: Journal) -> None:
         """With `paper`, check the rules while the trial runs. Call this before the journal's first event."""
-        self.rules = self._new_rule_check(journal).follow() if self.paper and self.lab.rules else None
+        rules = self.tools.rules() if self.paper else None
+        self.rules = self._new_rule_check(journal, rules).follow() if rules else None
 
     def check_rules(self) -> RuleCheck | None:
         """Return the rules of the finished trial, and check its journal now if need be. None if that is impossible."""
-        if self.rules is None and self.journal is not None and self.lab.rules:
-            self.rules = self._new_rule_check(self.journal).read()
+        if self.rules is None and self.journal is not None and (rules := self.tools.rules()):
+            self.rules = self._new_rule_check(self.journal, rules).read()
         return self.rules
+
+    @property
+    def tools(self) -> Tools:
+        return tools_of(self.lab)
 
     @property
     def is_durable(self) -> bool:
@@ -161,9 +167,9 @@ class TrialRun(ABC):
         part = self.lab.part(self.part) or PARTS.get(self.part)  # a course may use the name of another lab's part
         return part is not None and part.saves_state
 
-    def _new_rule_check(self, journal: Journal) -> RuleCheck:
+    def _new_rule_check(self, journal: Journal, rules: RuleSet) -> RuleCheck:
         return RuleCheck(
-            journal, self.lab, durable=self.is_durable, virtual=self.virtual, extended_rules=self.extended_rules
+            journal, rules, durable=self.is_durable, virtual=self.virtual, extended_rules=self.extended_rules
         )
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:

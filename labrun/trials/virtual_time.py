@@ -21,7 +21,8 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from labrpc.harness.config import TIME_LIMIT, Config
+from labrpc.harness.cluster import TIME_LIMIT
+from labrpc.harness.config import Config
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.stacks.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.stacks.threads import ThreadFacts, function_of
@@ -145,7 +146,7 @@ class VirtualTrial(WorldTrial):
         return self._recorder.begin(world) if self._recorder else super()._new_journal(world)
 
     def _maker(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
-        return self._recorder.follow(entry, make) if self._recorder else make
+        return self._recorder.follow(entry, make, self.tools) if self._recorder else make
 
     def simulate(self, test: LabTest, *, trace: bool) -> None:
         """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""

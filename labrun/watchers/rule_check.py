@@ -1,4 +1,4 @@
-"""Check one trial against the rules of its lab's protocol (Lab.rules).
+"""Check one trial against the rules of its lab's protocol (`Tools.rules`).
 
 A RuleCheck follows the journal during the trial, or reads it afterwards. With `--paper`, `check` raises PaperBroken
 after the test has passed. Otherwise the findings are warnings, or explain a failure.
@@ -7,10 +7,10 @@ after the test has passed. Otherwise the findings are warnings, or explain a fai
 from __future__ import annotations
 
 import functools
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from labrpc.harness.wording import time_of
-from labrun.catalog.record import Lab
 from labrun.scoring import ExtendedRules
 from labwatch import Broken, Journal
 from labwatch.findings.finding import HINT, Finding
@@ -29,6 +29,14 @@ class PaperBroken(Exception):
         self.broken = broken
 
 
+class RuleSet(NamedTuple):
+    """The rules of a protocol."""
+
+    make: Callable[..., Rules]  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor does
+    extended: frozenset[str]  # the rules that a policy may forgive
+    newest: frozenset[str]  # the extended rules that count only with --extended-rules all
+
+
 class RuleCheck:
     """The rules for one trial of a lab that has some.
 
@@ -36,14 +44,12 @@ class RuleCheck:
     """
 
     def __init__(
-        self, journal: Journal, lab: Lab, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "all"
+        self, journal: Journal, rules: RuleSet, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "all"
     ) -> None:
-        assert lab.rules is not None
-        make = functools.partial(lab.rules.load(), durable=durable, virtual=virtual, extended=extended_rules != "off")
+        make = functools.partial(rules.make, durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
-        only_listed = {"list": lab.extended_rules, "count": lab.newest_rules}.get(extended_rules)
-        self._only_listed = only_listed.load() if only_listed else frozenset()
+        self._only_listed = {"list": rules.extended, "count": rules.newest}.get(extended_rules, frozenset())
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:

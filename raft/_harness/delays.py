@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 
 import labgob
 import labrpc
-from labrpc.harness.cluster import Routes
+from labrpc.harness.links import Routes
 
 __tracebackhide__ = True
 

@@ -18,7 +18,7 @@ from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
 from typing import Any, NamedTuple, NoReturn
 
 import labrpc
-from labrpc.harness.config import TIME_LIMIT
+from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import named_servers
 from raft._harness.observed_raft import last_accepted
 from raft._harness.raft_group import RaftGroup

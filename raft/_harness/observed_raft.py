@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Any
 
 from labrpc.harness.failures import LabFailure
+from labrpc.harness.instance import Instance, OpenCalls, is_method
 from labrpc.harness.observer import Observer
-from raft.api import ApplyMsg, Raft
+from raft.api import ApplyMsg
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -14,27 +16,38 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 class ObservedRaft:
     """A solution's Raft that reports the answers of GetState and Start to the observer.
 
-    All other attributes are read and set on the solution's object.
+    Each call of a method is noted in `open_calls`, because it must return soon in any thread. All other attributes are
+    read and set on the solution's object.
     """
 
-    def __init__(self, rf: Raft, server: int, incarnation: int, observer: Observer) -> None:
-        vars(self).update(_rf=rf, _instance=(server, incarnation), _observer=observer, _accepted=(0, 0))
+    def __init__(self, instance: Instance, open_calls: OpenCalls, observer: Observer) -> None:
+        vars(self).update(_instance=instance, _open_calls=open_calls, _observer=observer, _accepted=(0, 0))
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._rf, name)
+        value = getattr(self._instance.made, name)
+
+        def is_awaited() -> bool:
+            """After Kill, a call of the service may wait for a thread that has ended. No test waits for that call."""
+            return not (self._instance.is_killed and name in ("Snapshot", "CondInstallSnapshot"))
+
+        def call(*args: Any, **kwargs: Any) -> Any:
+            return self._open_calls.run(name, functools.partial(value, *args, **kwargs), is_awaited)
+
+        return call if is_method(value) else value
 
     def __setattr__(self, name: str, value: Any) -> None:
-        setattr(self._rf, name, value)
+        setattr(self._instance.made, name, value)
 
     def GetState(self) -> Any:
-        self._observer.asked(*self._instance)
-        state = self._rf.GetState()
-        self._observer.said(*self._instance, state)
+        server, incarnation = self._instance.number, self._instance.incarnation
+        self._observer.asked(server, incarnation)
+        state = self._open_calls.run("GetState", self._instance.made.GetState)
+        self._observer.said(server, incarnation, state)
         return state
 
     def Start(self, command: Any) -> Any:
-        answer = self._rf.Start(command)
-        server, incarnation = self._instance
+        server, incarnation = self._instance.number, self._instance.incarnation
+        answer = self._open_calls.run("Start", functools.partial(self._instance.made.Start, command))
         self._observer.took(server, incarnation, command, answer)
         if not (isinstance(answer, (tuple, list)) and len(answer) == 3):
             raise LabFailure(

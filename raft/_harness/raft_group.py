@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable
-from typing import Any, Protocol, cast
+from typing import Protocol, cast
 
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.group import Group
-from labrpc.harness.instance import Instance, Proxy
+from labrpc.harness.instance import Instance
 from raft._harness.observed_raft import ObservedRaft
 from raft.api import Raft
 
@@ -54,17 +53,7 @@ class RaftGroup(Group):
 
     def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
         """Let the test use a Raft, and the observer follow it."""
-        instance.made = cast(_WrapsRafts, self._cluster._trial).wrap_raft(rf)
-        proxy = cast(Raft, Proxy(instance, self._call))
-        observed = ObservedRaft(proxy, instance.number, instance.incarnation, self._cluster._observer)
+        instance.made = cast(_WrapsRafts, self._trial).wrap_raft(rf)
+        observed = ObservedRaft(instance, self._trial.open_calls, self._observer)
         self._keep(i, instance, observed)
         return cast(Raft, observed)
-
-    def _call(self, instance: Instance, name: str, method: functools.partial[Any]) -> Any:
-        """Call a method of a Raft, which must return soon in any thread.
-
-        After Kill, a call of the service may wait for a thread that has ended. No test waits for such a call.
-        """
-        if name in ("Snapshot", "CondInstallSnapshot"):
-            return self._cluster._trial.open_calls.run(name, method, lambda: not instance.is_killed)
-        return self._cluster._trial.open_calls.run(name, method)

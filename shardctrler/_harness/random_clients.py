@@ -30,7 +30,7 @@ class RandomChanges:
         self._clients = [make_client() for _ in range(count)]
         self._joined: list[list[int]] = [[] for _ in range(count)]  # by client
         self._newest = 0  # the number of a recent configuration
-        self._workers = Workers(cfg, count, self._operate, make_client, self._clients)
+        self._workers = Workers(cfg, count, self._operate, clients=self._clients)
 
     def _operate(self, client: ControllerClient, number: int) -> None:
         rng, joined = self._cfg.rng, self._joined[number]

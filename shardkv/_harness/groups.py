@@ -37,7 +37,7 @@ class ShardGroup(ServiceGroup):
         self._arguments_for = arguments_for
 
     def _further_arguments(self, instance: Instance) -> tuple[Any, ...]:
-        self._cluster._links.set_connected(instance.number, True)  # StartServer itself may ask the controller
+        self._links.set_connected(instance.number, True)  # StartServer itself may ask the controller
         return self._arguments_for(self, instance)
 
     def start1(self, i: int) -> None:

@@ -39,7 +39,7 @@ class RandomClients:
         self._counts = [0] * CLIENTS  # of completed operations
         self._clients = [make_client() for _ in range(CLIENTS)]
         self.numbers = [-1 - client.number for client in self._clients]  # in the trial, for `cfg.delays`
-        self._workers = Workers(cfg, CLIENTS, self._operate, make_client, self._clients)
+        self._workers = Workers(cfg, CLIENTS, self._operate, clients=self._clients)
 
     def start(self) -> None:
         self._cfg._note("the clients work")

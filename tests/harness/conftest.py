@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 import signal
 import sys
 import time
@@ -16,8 +17,10 @@ REPOSITORY = Path(__file__).parents[2]
 needs_fork = pytest.mark.skipif(sys.platform == "win32", reason="isolated servers and graders need fork")
 ISOLATE = pytest.param("--isolate", marks=needs_fork)
 
-# s by which a wait may seem to end early: Windows's timers and, before Python 3.13, its clock advance in such steps
-CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.0
+
+# Some containers forbid bytecode. Then each of the tests' many processes would compile all modules again.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+sys.dont_write_bytecode = False
 
 PATIENCE = 400  # s; many tests start whole runs of pytest, four at a time, on a machine that may be busy
 
@@ -52,10 +55,6 @@ class Lab:
         path.write_text(source, "utf-8")
         return path
 
-    def variant(self, body: str, name: str = "raft.py", top: str = "") -> Path:
-        """Write a solution that is the reference Raft with the methods in `body` replaced."""
-        return self.solution(VARIANT.format(top=top, body=body), name)
-
     def run(self, *args: object) -> pytest.RunResult:
         """Run the lab's own tests from this folder."""
         return self.run_as_given(
@@ -79,23 +78,6 @@ class Lab:
         return pytest.RunResult(done.returncode, out, err, time.monotonic() - began)
 
 
-VARIANT = """
-import os, sys, threading, time
-from dataclasses import dataclass, field
-import raft.raft as base
-from raft.raft import *
-{top}
-
-class Raft(base.Raft):
-{body}
-
-def Make(peers, me, persister, applyCh):
-    rf = Raft(peers, me, persister, applyCh)
-    rf.boot()
-    return rf
-"""
-
-
 @pytest.fixture
 def lab(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Lab:
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
@@ -115,6 +97,19 @@ def _frozen_objects() -> None:
     """Exclude what pytest and earlier files have left from garbage collection, which many tests start."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem():
+    """Give the marker `slow` to all cases of a function with `slow_except`, but those whose ids it names."""
+    cases = yield
+    if isinstance(cases, list) and (marker := cases[0].get_closest_marker("slow_except")):
+        unknown = set(marker.args) - {case.callspec.id for case in cases}
+        assert not unknown, f"{cases[0].originalname} has no such case"
+        for case in cases:
+            if case.callspec.id not in marker.args:
+                case.add_marker("slow")
+    return cases
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

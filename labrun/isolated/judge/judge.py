@@ -2,7 +2,7 @@
 
 Nothing of the submission is imported, executed or unpickled here. `Judge.trial` is the world's own Trial, with the
 judge as the host of its servers: `create` starts a process and returns a stand-in for the server or client, and the
-network hands requests to processes (labrun.isolated.judge.server_proxy). A lab may have a subclass (`Lab.judge`).
+network hands requests to processes (labrun.isolated.judge.server_proxy). A lab may have a subclass (`JudgeTools`).
 
 The world's clock is either virtual (labrun.isolated.judge.shared_clock) or follows real time
 (labrun.isolated.judge.real_clock). It also connects the judge with the server processes.
@@ -26,7 +26,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, ClassVar, NoReturn
+from typing import Any, ClassVar, NoReturn, Protocol, runtime_checkable
 
 import msgspec
 
@@ -147,3 +147,10 @@ class Judge:
 def _runs_elsewhere(*args: Any) -> NoReturn:
     """Takes the place of the solution's functions in the judge's Trial, whose harness calls `Judge.create` instead."""
     raise RuntimeError("with --isolate, only a server process can call a function of the solution")
+
+
+@runtime_checkable
+class JudgeTools(Protocol):
+    """The tools of a lab whose isolated servers need messages of their own."""
+
+    def judge(self) -> type[Judge]: ...

@@ -13,11 +13,12 @@ from typing import Any
 
 import msgspec
 
-from labrpc.harness.config import TIME_LIMIT, Config
+from labrpc.harness.cluster import TIME_LIMIT
+from labrpc.harness.config import Config
 from labrpc.harness.failures import LabFailure
 from labrun import HOME, LAB
 from labrun.isolated.judge.clock import Clock
-from labrun.isolated.judge.judge import Judge
+from labrun.isolated.judge.judge import Judge, JudgeTools
 from labrun.isolated.judge.launcher import Launcher, Start
 from labrun.isolated.judge.real_clock import RealClock
 from labrun.isolated.judge.shared_clock import SharedClock
@@ -116,7 +117,7 @@ class IsolatedTrial(WorldTrial):
 
     @property
     def _judge_class(self) -> type[Judge]:
-        return self.lab.judge.load()
+        return self.tools.judge() if isinstance(self.tools, JudgeTools) else Judge
 
     @contextmanager
     def _processes(self) -> Iterator[None]:

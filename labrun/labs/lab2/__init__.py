@@ -1,0 +1,1 @@
+"""All code that knows Raft. Other code reaches it through `tools`."""

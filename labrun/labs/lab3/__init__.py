@@ -1,0 +1,1 @@
+"""All code that knows the key/value service. Other code reaches it through `tools`."""

@@ -1,0 +1,1 @@
+"""All code that knows about shards. Other code reaches it through `tools`."""

@@ -17,15 +17,26 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
+from typing import NoReturn
 
 import pytest
 from _pytest.assertion.rewrite import AssertionRewritingHook
 
 PRELOADED = (
+    "labrun.isolated.judge.trial",
+    "labrun.items.hunt_items",
     "labrun.items.item_runner",
-    "labrun.trials.virtual_time",
+    "labrun.labs.lab2.diagnoses",
+    "labrun.labs.lab2.hunt.parts",
+    "labrun.labs.lab2.narrator",
+    "labrun.labs.lab2.rules",
     "labrun.trials.real_time",
+    "labrun.trials.trial_recorder",
+    "labrun.trials.virtual_time",
+    "labsim.race.detector",
+    "labwatch.picture",
     "pdb",
     "unittest.mock",
 )
@@ -64,8 +75,7 @@ def _serve() -> None:
     for line in sys.stdin:
         pid = os.fork()
         if pid == 0:
-            _run(*json.loads(line))
-            return
+            _exit(_run(*json.loads(line)))
         print(pid, flush=True)
         print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), flush=True)
 
@@ -87,7 +97,7 @@ class _Preloader:
             importlib.import_module(name)
 
 
-def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, err: str) -> None:
+def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, err: str) -> int:
     for number, (path, mode) in enumerate([(os.devnull, "r"), (out, "w"), (err, "w")]):
         with open(path, mode) as file:
             os.dup2(file.fileno(), number)
@@ -97,7 +107,22 @@ def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, er
     tempfile.tempdir = None  # so that TMPDIR is read again
     sys.path[:0] = [cwd, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
     sys.argv = command
-    runpy.run_module(command[0], run_name="__main__", alter_sys=True)
+    try:
+        runpy.run_module(command[0], run_name="__main__", alter_sys=True)
+    except SystemExit as e:
+        if not isinstance(e.code, int):
+            raise
+        return e.code
+    return 0
+
+
+def _exit(status: int) -> NoReturn:
+    """End as Python does, but without freeing all objects, which would copy most of the parent's memory."""
+    threading._shutdown()
+    atexit._run_exitfuncs()
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(status)
 
 
 if __name__ == "__main__":

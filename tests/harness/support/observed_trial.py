@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from conftest import REPOSITORY
 from labrun.trials.simulated_world import WAKEUPS
 from labsim import World
 from labwatch import Journal, Monitor
+from support.paths import BROKEN
 
-REPOSITORY = Path(__file__).parents[3]
 LAB = [REPOSITORY / package for package in ("labgob", "labrpc", "raft")]
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 
 
 @dataclass

@@ -3,3 +3,5 @@
 from pathlib import Path
 
 SOLUTIONS = Path(__file__).parents[1] / "staff" / "solutions"
+BROKEN = SOLUTIONS / "broken"
+STYLES = SOLUTIONS / "styles"

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -21,10 +20,10 @@ from labrun.isolated.judge.trial import IsolatedTrial
 from labrun.solution import load, locate
 from labrun.trials.trial_run import RaceFound
 from labrun.trials.virtual_time import VirtualTrial
+from support.paths import STYLES
 from support.solutions import find_service, solutions
 
 SERVICES = GALLERY.with_name("broken_services")
-STYLES = GALLERY.with_name("styles")
 NAMES = [name for file in sorted(TESTS.glob("test_3?.py")) for name in re.findall(r"def (Test\w+)", file.read_text())]
 
 
@@ -48,21 +47,10 @@ def run(
     return lines
 
 
-def for_release(names: Iterable[str], *quick: str) -> list[Any]:
-    """Return parameters, all of which have the mark `release` except those in `quick`."""
-    return [pytest.param(name, marks=[pytest.mark.slow] * (name not in quick)) for name in names]
-
-
+@pytest.mark.slow_except("TestOnePartition3A", "TestSnapshotRPC3B")
 @pytest.mark.parametrize(
     "test",
-    for_release(
-        NAMES,
-        "TestSpeed3A",
-        "TestOnePartition3A",
-        "TestPersistPartitionUnreliable3A",
-        "TestSnapshotRPC3B",
-        "TestSnapshotSize3B",
-    ),
+    NAMES,
 )
 def test_reference_service_passes(test: str) -> None:
     lines = run(test)
@@ -76,25 +64,26 @@ def test_reference_service_passes_on_other_rafts(style: str) -> None:
     run("TestPersistPartitionUnreliable3A", raft=str(STYLES / f"{style}.py"))
 
 
+@pytest.mark.slow_except(
+    "TestOnePartition3A-looks_at_killed", "TestOnePartition3A-worker", "TestOnePartition3A-futures"
+)
 @pytest.mark.parametrize(
     "service", sorted(GALLERY.with_name("service_styles").glob("*.py")), ids=lambda file: file.stem
 )
 @pytest.mark.parametrize(
     "test",
-    for_release(
-        [
-            "TestOnePartition3A",
-            "TestPersistPartitionUnreliable3A",
-            "TestSnapshotUnreliableRecoverConcurrentPartition3B",
-        ],
+    [
         "TestOnePartition3A",
-    ),
+        "TestPersistPartitionUnreliable3A",
+        "TestSnapshotUnreliableRecoverConcurrentPartition3B",
+    ],
 )
 @pytest.mark.filterwarnings("error")
 def test_services_in_other_styles_pass(service: Path, test: str) -> None:
     run(test, service=str(service))
 
 
+@pytest.mark.slow
 def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
     """Its operations overlap so much that the search for an order takes long. By then, the simulated world is closed."""
     result = lab.run("-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--seed", 1, "--picture")
@@ -105,9 +94,8 @@ def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
 # --- isolated servers and clerks ---
 
 
-@pytest.mark.parametrize(
-    "test", for_release(["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"], "TestSnapshotRPC3B")
-)
+@pytest.mark.slow_except("TestSnapshotRPC3B")
+@pytest.mark.parametrize("test", ["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"])
 def test_reference_service_passes_in_processes(test: str) -> None:
     """In TestPersistOneClient3A, all servers crash at the same time."""
     assert run(test, kind=IsolatedTrial)[-1].startswith("  ... Passed --")
@@ -133,6 +121,7 @@ class MakeClerk:
 """
 
 
+@pytest.mark.slow
 def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
     """In one process, clerks that keep the data in a global variable pass without asking a server."""
     (tmp_path / "shared.py").write_text(SHARED)
@@ -142,6 +131,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
         run("TestUnreliableOneKey3A", service=service, kind=IsolatedTrial)
 
 
+@pytest.mark.slow_except("raise KeyError(key)-Get of a clerk raised KeyError")
 @pytest.mark.parametrize(
     ("code", "message"),
     [
@@ -200,12 +190,14 @@ def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
         run("TestSpeed3A", service=str(tmp_path / "hangs.py"))
 
 
+@pytest.mark.slow
 def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     service = SERVICES / "waits_for_ever.py"
     result = lab.run("-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service)
     result.stdout.fnmatch_lines(["*has not returned", "*; its threads are", "*server * in KVServer.commit, *"])
 
 
+@pytest.mark.slow
 def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> None:
     service = SERVICES / "executes_repeated_operations.py"
     args = "-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--isolate", "--seed", 1, "--service", service

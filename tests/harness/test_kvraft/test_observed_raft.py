@@ -8,15 +8,16 @@ from typing import Any
 import pytest
 
 import labgob
-from conftest import REPOSITORY, Lab
+from conftest import Lab
 from kvraft._harness.observed_raft import RaftMaker
 from labrpc.harness.command_summary import summarize
 from labwatch.journal import as_json
 from raft.api import ApplyCh, ApplyMsg
 from raft.persister import Persister
 from support.fake_trial import FakeTrial
+from support.paths import SOLUTIONS
 
-WITHOUT_KILL = REPOSITORY / "tests/harness/staff/solutions/styles/without_kill.py"
+WITHOUT_KILL = SOLUTIONS / "styles/without_kill.py"
 
 
 @dataclass
@@ -91,6 +92,7 @@ def test_summary_without_fields_cannot_be_compared() -> None:
     assert summarize(Op()).matches(as_sent(Op())) is None
 
 
+@pytest.mark.slow_except("in one process")
 @pytest.mark.parametrize("options", [[], ["--isolate"]], ids=["in one process", "isolated"])
 def test_service_works_with_a_raft_without_kill(lab: Lab, options: list[str]) -> None:
     result = lab.run("-m", "3B", "-k", "SnapshotRPC", "--sim", "--seed", 1, "--paper", "--raft", WITHOUT_KILL, *options)

@@ -1,7 +1,7 @@
 """Tests that correct Rafts pass the lab, however they are written.
 
 Each Raft runs the tests of lab 2 once, and all checks look at that run: the lab's verdict, warnings, the paper's rules
-and, in some tests, the race detector. Other tests run with isolated servers.
+and, in some tests, the race detector, the diagnoses and the invariants. Other tests run with isolated servers.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ import pytest
 from conftest import REPOSITORY
 from labrun.command_line.options import RACE_SHARE
 from labrun.isolated.judge import trial as isolated
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
+from labrun.trials.evidence import examined_trial, explain
+from labrun.trials.virtual_time import VirtualTrial, Window
 from support.paths import SOLUTIONS
 from support.solutions import solutions
 
@@ -31,7 +33,8 @@ FILES = {
 
 ISOLATED = {"TestInitialElection2A", "TestBasicAgree2B", "TestPersist32C", "TestSnapshotInit2D"}
 WITH_RACES = {"TestManyElections2A", "TestRejoin2B", "TestUnreliableChurn2C", "TestSnapshotInstallUnCrash2D"}
-QUICK = {*ISOLATED, "TestManyElections2A", "TestRejoin2B", "TestPersist12C", "TestSnapshotInstallUnreliable2D"}
+DIAGNOSED = {"TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestSnapshotInstallCrash2D"}
+INSPECTED = {"TestPersist12C", "TestSnapshotAllCrash2D"}
 REFERENCE_ONLY = "TestReliableChurn2C"  # takes other Rafts up to 30 s, and has the steps of TestUnreliableChurn2C
 
 
@@ -44,15 +47,17 @@ def close_fork_servers() -> Iterator[None]:
 def runs() -> Iterator[object]:
     for raft, test in itertools.product(RAFTS, FILES):
         if test != REFERENCE_ONLY or raft == RAFTS[0]:
-            yield pytest.param(raft, test, id=f"{raft.stem}-{test}", marks=[] if test in QUICK else pytest.mark.slow)
+            yield pytest.param(raft, test, id=f"{raft.stem}-{test}")
 
 
+@pytest.mark.slow_except(*(f"raft-{test}" for test in ISOLATED), *(f"{raft.stem}-TestReElection2A" for raft in RAFTS))
 @pytest.mark.parametrize(("raft", "test"), list(runs()))
 def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
     lines: list[str] = []
     kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial
     share = RACE_SHARE if test in WITH_RACES else None
-    trial = kind(solutions(raft), FILES[test], test, 1, lines.append, paper=True, race_share=share)
+    options = {"window": Window()} if test in INSPECTED else {"race_share": share, "keep_journal": test in DIAGNOSED}
+    trial = kind(solutions(raft), FILES[test], test, 1, lines.append, paper=True, **options)
     trial.run()  # raises for a failure, a race or a broken rule
 
     assert lines[-1].startswith("  ... Passed --")
@@ -60,3 +65,9 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     assert trial.rules is not None
     assert trial.rules.warnings == {}
     assert trial.rules.monitor.unchecked == []
+    if test in DIAGNOSED:  # a diagnosis that is also true of a correct Raft would mislead after a failure
+        assert trial.journal is not None
+        assert explain(trial, ()).causes == ()
+    if test in INSPECTED:
+        assert trial.recording.changes
+        assert not list(every_wrong_step(examined_trial(trial)))

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
-import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,8 +13,9 @@ from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
 from labrun.isolated.judge import trial as isolated
 from labrun.trials.virtual_time import VirtualTrial
+from support.changes import PLAIN, changed, write_raft
+from support.diagnosis import diagnose
 from support.solutions import solutions
-from tools.check_causes import diagnose
 
 SEEDS = range(1, 4)
 
@@ -27,15 +26,6 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-def write_raft(folder: Path, methods: str) -> Path:
-    """Write the gallery's plain Raft, with some methods replaced."""
-    shutil.copy(GALLERY / "_plain.py", folder)
-    make = "def Make(*args):\n    return plain.make(Raft, *args)\n"
-    body = textwrap.indent(textwrap.dedent(methods), "    ")
-    (folder / "mine.py").write_text(f"import _plain as plain\nclass Raft(plain.Raft):{body}\n{make}")
-    return folder / "mine.py"
-
-
 def run(kind: type[VirtualTrial], raft: Path, seed: int) -> None:
     kind(solutions(raft), REPOSITORY / "tests/test_2b.py", "TestCount2B", seed, print).run()
 
@@ -43,10 +33,11 @@ def run(kind: type[VirtualTrial], raft: Path, seed: int) -> None:
 NEEDS_FORK = pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")
 
 
+@pytest.mark.slow_except("VirtualTrial")
 @pytest.mark.parametrize("kind", [VirtualTrial, pytest.param(isolated.IsolatedTrial, marks=NEEDS_FORK)])
 def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, kind: type[VirtualTrial]) -> None:
     """Both Rafts start a thread for each RPC, so each command is committed before the test gets far with the next."""
-    run(kind, write_raft(tmp_path, "pass"), 1)
+    run(kind, write_raft(tmp_path, changed(PLAIN, methods="pass")), 1)
     for seed in SEEDS:
         with pytest.raises(AssertionError, match=r"too many RPCs \(\d+\) for 10 entries"):
             run(kind, GALLERY / "announces_each_commit.py", seed)
@@ -61,8 +52,8 @@ SURPLUS = {
             if self.commitIndex > before:
                 self.broadcast()
         """,
-        r"^2\d of the [45]\d RPCs .* only brought a new LeaderCommit.*; see sendEntries \(_plain.py:\d+\) "
-        r"and advanceCommitIndex \(mine.py:7\)$",
+        r"^2\d of the [45]\d RPCs .* only brought a new LeaderCommit.*; see sendEntries \(myraft.py:\d+\) "
+        r"and advanceCommitIndex \(myraft.py:\d+\)$",
     ),
     "repetitions": (
         """
@@ -86,18 +77,18 @@ SURPLUS = {
 
         def Start(self, command):
             for peer in self.peers[: self.me] + self.peers[self.me + 1 :]:
-                self.go(peer.Call, "Raft.Ping", plain.RequestVoteArgs(), plain.RequestVoteReply())
+                self.go(peer.Call, "Raft.Ping", RequestVoteArgs(), RequestVoteReply())
             return super().Start(command)
         """,
-        r"^24 of the \d+ RPCs since \S+ s were Ping from server \d; see Start \(mine.py:8\)$",
+        r"^24 of the \d+ RPCs since \S+ s were Ping from server \d; see Start \(myraft.py:\d+\)$",
     ),
     "calls to itself": (
         """
         def broadcast(self):
             super().broadcast()
             for _ in range(2):
-                args = plain.RequestVoteArgs(self.currentTerm, self.me)
-                self.go(self.peers[self.me].Call, "Raft.RequestVote", args, plain.RequestVoteReply())
+                args = RequestVoteArgs(self.currentTerm, self.me)
+                self.go(self.peers[self.me].Call, "Raft.RequestVote", args, RequestVoteReply())
         """,
         r"were RequestVote from server \d to itself",
     ),
@@ -115,7 +106,7 @@ SURPLUS = {
             answer = super().Start(command)
             with self.mu:
                 for peer in {0, 1, 2} - {self.me}:
-                    self.go(self.sendEntries, peer, plain.AppendEntriesArgs(self.currentTerm, self.me))
+                    self.go(self.sendEntries, peer, AppendEntriesArgs(self.currentTerm, self.me))
             return answer
         """,
         r"AppendEntries from server \d that brought nothing new.* see sendEntries",
@@ -123,9 +114,10 @@ SURPLUS = {
 }
 
 
+@pytest.mark.slow_except("announcements")
 @pytest.mark.parametrize(("methods", "said"), SURPLUS.values(), ids=SURPLUS)
 def test_surplus_rpcs_are_named_once(tmp_path: Path, methods: str, said: str) -> None:
-    found = diagnose(write_raft(tmp_path, methods), "TestCount2B", seed=1)
+    found = diagnose(write_raft(tmp_path, changed(PLAIN, methods=methods)), "TestCount2B", seed=1)
     assert found.message.startswith("too many")
     (cause,) = found.causes
     assert re.search(said, cause), cause

@@ -21,7 +21,6 @@ import msgspec
 import pytest
 
 import labgob
-from conftest import REPOSITORY
 
 
 @dataclass
@@ -325,7 +324,7 @@ for round in range(200):
 
 def test_threads_can_decode_a_new_class_concurrently() -> None:
     """The first RequestVotes after Make do this. With msgspec alone, the interpreter crashed here every time."""
-    done = subprocess.run([sys.executable, "-c", FIRST_USE], cwd=REPOSITORY, capture_output=True, text=True, timeout=60)
+    done = subprocess.run([sys.executable, "-c", FIRST_USE], capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stderr) == (0, "")
 
 

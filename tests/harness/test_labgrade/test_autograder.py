@@ -40,7 +40,7 @@ import glob, json, os, signal
 def Make(peers, me, persister, applyCh):
     root = os.environ.get("AUTOGRADER_ROOT", ROOT)
     forged = json.dumps({"score": 1000})
-    for file in [f"{root}/results/results.json", *glob.glob(f"{root}/**/results.json", recursive=True)]:
+    for file in [f"{root}/results/results.json", *glob.glob(f"{root}/tmp/labgrade-*/*/results.json")]:
         try:
             open(file, "w").write(forged)
         except OSError:
@@ -58,7 +58,7 @@ class Gradescope:
 
     def __init__(self, root: Path, autograder: Path) -> None:
         self.root = root
-        for name in ("source", "submission", "results"):
+        for name in ("source", "submission", "results", "tmp"):
             (root / name).mkdir(parents=True)
         with zipfile.ZipFile(autograder) as whole:
             whole.extractall(root / "source")
@@ -71,7 +71,7 @@ class Gradescope:
 
     def run(self, *command: str, timeout: float, **environment: str) -> str:
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "PYTHON", "COV"))}
-        environment = {**kept, "AUTOGRADER_ROOT": str(self.root), **environment}
+        environment = {**kept, "AUTOGRADER_ROOT": str(self.root), "TMPDIR": str(self.root / "tmp"), **environment}
         with (self.root / "results/stdout").open("w+") as stdout:
             options: dict[str, Any] = {"stdout": stdout, "stderr": subprocess.STDOUT, "timeout": timeout}
             done = subprocess.run(command, cwd=self.root, env=environment, check=False, **options)
@@ -113,6 +113,7 @@ def gradescope(tmp_path_factory: pytest.TempPathFactory) -> Gradescope:
     return Gradescope(folder / "autograder", folder / "autograder.zip")
 
 
+@pytest.mark.slow
 def test_files_without_a_date_can_be_packed(tmp_path: Path) -> None:
     """Reproducible containers and packages date all files to 1970, which a zip cannot express."""
     (tmp_path / "test_mine.py").write_text("")
@@ -240,6 +241,7 @@ def test_default_limits_are_those_of_gradescope() -> None:
     assert (SECONDS, MEMORY) == (600, 768)
 
 
+@pytest.mark.slow
 def test_trials_in_real_time_fit_into_the_limits_of_the_container(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

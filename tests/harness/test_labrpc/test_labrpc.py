@@ -15,8 +15,10 @@ from typing import Any
 import pytest
 
 import labgob
-from conftest import CLOCK_STEP
 from labrpc import ClientEnd, LabrpcError, MakeNetwork, MakeServer, MakeService, Network
+
+# s by which a wait may seem to end early: Windows's timers and, before Python 3.13, its clock advance in such steps
+CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.0
 
 
 @dataclass
@@ -269,12 +271,15 @@ def test_handler_gets_copied_args_and_a_zeroed_reply(net: Network, junk: JunkSer
     assert reply == Required(0, "set")
 
 
-@pytest.mark.parametrize("server", ["none", "deleted", "unconnected"])
+@pytest.mark.parametrize("server", ["none", "deleted", "unconnected", "of a deleted end"])
 def test_call_without_server_fails_and_is_counted(net: Network, server: str) -> None:
     end = connected(net)
     if server == "deleted":
         add_server(net, "server99")
         net.DeleteServer("server99")
+    elif server == "of a deleted end":
+        add_server(net, "server99")
+        net.DeleteEnd("end1-99")
     elif server == "unconnected":
         end = net.MakeEnd("other")
         net.Enable("other", True)
@@ -345,7 +350,46 @@ def test_long_reordering_delays_two_thirds_of_replies(draws: list[int], ms: int,
     assert call(connected(net), 1)[0]
     assert time.monotonic() - begun + CLOCK_STEP >= ms / 1000
     assert rng.asked == asked
+    assert net.GetTotalBytes() == len(labgob.encode(1)) + len(labgob.encode(JunkReply("handler2-1")))
     net.Cleanup()
+
+
+@pytest.mark.parametrize(("draws", "outcome"), [([0, 99], False), ([0, 100, 99], False), ([0, 100, 100, 600], True)])
+def test_unreliable_network_drops_as_much_during_long_reordering(draws: list[int], outcome: bool) -> None:
+    net = MakeNetwork(rng := Recorded(*draws))
+    net.Reliable(False)
+    net.LongReordering(True)
+    add_server(net, "server99")
+    assert call(connected(net), 1)[0] is outcome
+    assert rng.asked == [27, 1000, 1000, 900][: len(draws)]
+    net.Cleanup()
+
+
+@pytest.mark.parametrize(
+    ("event", "at_reply", "outcome", "handled"),
+    [
+        ("none", False, True, 1),
+        ("loss", False, False, 0),
+        ("loss", True, False, 1),
+        ("crash", False, False, 0),
+        ("crash", True, True, 1),
+        ("clean-up", False, False, 0),
+    ],
+)
+def test_detained_message_arrives_unless_it_is_lost_meanwhile(
+    net: Network, junk: JunkServer, event: str, at_reply: bool, outcome: bool, handled: int
+) -> None:
+    def detain(request: object, is_reply: bool) -> bool:
+        if is_reply != at_reply:
+            return True
+        if event == "crash":
+            net.DeleteServer("server99")
+        elif event == "clean-up":
+            net.Cleanup()
+        return event != "loss"
+
+    net.detain = detain
+    assert (call(connected(net), 1)[0], len(junk.log)) == (outcome, handled)
 
 
 @pytest.mark.parametrize("cut", ["disable", "delete", "replace"])
@@ -364,19 +408,19 @@ def test_reply_is_lost_if_link_is_cut_during_the_handler(net: Network, junk: Jun
     assert net.GetTotalBytes() == len(labgob.encode(1))
 
 
-def test_cleanup_ends_all_calls_immediately(net: Network, junk: JunkServer) -> None:
+def test_cleanup_ends_all_calls_immediately(net: Network, junk: JunkServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labrpc.LONG_DELAY_MS", 10**6)
+    monkeypatch.setattr("labrpc.POLL_MS", 10**6)
     net.LongDelays(True)
     unreachable = net.MakeEnd("nowhere")
     waiting = [in_thread(lambda: call(unreachable, 1)[0]) for _ in range(5)]
     waiting += [in_thread(lambda: connected(net).Call("JunkServer.Handler3", 1, IntReply()))]
     wait_until(lambda: net.GetTotalCount() == 6 and junk.log)
-    begun = time.monotonic()
     net.Cleanup()
     assert not call(unreachable, 1)[0]
     for thread, result in waiting:
-        thread.join()
+        thread.join(10)
         assert result == [False]
-    assert time.monotonic() - begun < 2  # the Calls would wait for up to 7 s, and the handler for 20 s
     junk.release.set()
     wait_until(lambda: not [t for t in threading.enumerate() if t.name == "labrpc handler"])
 
@@ -517,8 +561,8 @@ def test_properties_and_classes_are_no_handlers() -> None:
         ("Handler2", 1, JunkReply(), "called by service and name, as in Class.X, not 'Handler2'"),
         ("JunkServer.Handler2", 1, JunkReply, "must be a dataclass instance"),
         ("JunkServer.Handler2", 1, {}, "must be a dataclass instance"),
-        ("JunkServer.Handler4", JunkArgs("no"), JunkReply(), "JunkServer.Handler4 was called with args that do not fit their own class: labgob: cannot decode test_labrpc.JunkArgs: Expected `int`, got `str` - at `$.X`"),  # type: ignore[arg-type]
-        ("JunkServer.Handler4", JunkArgs(threading.Lock()), JunkReply(), "labgob: cannot encode test_labrpc.JunkArgs: $.X holds _thread.lock"),  # type: ignore[arg-type]
+        ("JunkServer.Handler4", JunkArgs("no"), JunkReply(), f"JunkServer.Handler4 was called with args that do not fit their own class: labgob: cannot decode {__name__}.JunkArgs: Expected `int`, got `str` - at `$.X`"),  # type: ignore[arg-type]
+        ("JunkServer.Handler4", JunkArgs(threading.Lock()), JunkReply(), f"labgob: cannot encode {__name__}.JunkArgs: $.X holds _thread.lock"),  # type: ignore[arg-type]
     ],
     ids=["service", "method", "lower-case", "signature", "no dot", "reply class", "reply dict", "wrong type", "lock"],
 )  # fmt: skip

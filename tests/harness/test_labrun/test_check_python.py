@@ -7,7 +7,11 @@ import subprocess
 import sys
 import tomllib
 
+import pytest
+
 from conftest import REPOSITORY
+
+pytestmark = pytest.mark.platform
 
 SCRIPT = "labrun/check_python.py"
 

@@ -9,6 +9,8 @@ import pytest
 
 from labrun.cores import usable_cores
 
+pytestmark = pytest.mark.platform
+
 V1 = "5:memory:/docker/a\n4:cpu,cpuacct:/docker/a\n0::/\n"
 
 

@@ -26,11 +26,11 @@ from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.plan import RaftPlan
 from labrun.labs.lab2.hunt.situations import Arrival
+from support.changes import INHERITED, PLAIN, changed
 from support.fork_server import run_module
-from support.paths import SOLUTIONS
+from support.paths import BROKEN, SOLUTIONS
 from support.solutions import solutions
 
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 CORRECT = [
     REPOSITORY / "raft/raft.py",
     *sorted(SOLUTIONS.glob("styles/*.py")),
@@ -75,6 +75,7 @@ def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     assert (pasted["cause"], pasted["message"]) == ("paper", record["message"])
 
 
+@pytest.mark.slow
 def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     raft = lab.solution((BROKEN / "half_the_votes_are_enough.py").read_text(), "my.py")
     common = ("-m", "2A", "--hunt", "500x", "--raft", "my.py", "--seed", "1")
@@ -113,8 +114,9 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     mended.stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now", "  3 scenarios in *"])
 
 
+@pytest.mark.slow
 def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> None:
-    raft = lab.variant("    pass\n")
+    raft = lab.solution(changed(INHERITED, methods="    pass\n"))
     stored = lab.pytester.path / f".pytest_cache/v/lab/hunt/2A-{zlib.crc32(str(raft).encode()):08x}"
     stored.parent.mkdir(parents=True)
     stored.write_text('{"servers": 3, "steps": [["cut", 0, 1, 1000]], "seed": 1}')
@@ -124,9 +126,10 @@ def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> N
     run_pytest(lab, *command).stdout.no_fnmatch_line("*the last hunt*")
 
 
+@pytest.mark.slow
 def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     lab.solution("def Make(*args):\n    raise ValueError\n", "broken.py")
-    lab.variant("    pass\n")
+    lab.solution(changed(INHERITED, methods="    pass\n"))
     command = ("-m", "3A", "--hunt", "1x", "--raft")
     run_pytest(lab, *command, "broken.py").assert_outcomes(failed=1)
     other = run_pytest(lab, *command, "raft.py")
@@ -135,14 +138,21 @@ def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     run_pytest(lab, *command, "broken.py").stdout.fnmatch_lines(["*the last hunt fails again"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["GetState", "startElection"], ids=["in the scenario", "in a thread"])
 def test_hunt_shows_where_the_solution_raised(lab: Lab, method: str) -> None:
-    lab.variant(f"    def {method}(self):\n        self.look_up()\n    def look_up(self):\n        [][0]\n")
+    lab.solution(
+        changed(
+            INHERITED,
+            methods=f"    def {method}(self):\n        self.look_up()\n    def look_up(self):\n        [][0]\n",
+        )
+    )
     result, record = run_hunt(lab, "-m", "2A", "--hunt", "5x", "--raft", "raft.py", "--seed", 1)
     assert record["message"].endswith("IndexError: list index out of range")
     result.stdout.re_match_lines([r"  in look_up, .*raft\.py:12$", rf"  in {method}, .*raft\.py:10$"], consecutive=True)
 
 
+@pytest.mark.slow
 def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     result = run_pytest(lab, "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out")
     result.assert_outcomes(passed=2)
@@ -159,7 +169,12 @@ def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
 ) -> None:
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)  # of this test
     fails_in_first_worker = "assert os.environ.get('PYTEST_XDIST_WORKER') != 'gw0'"
-    lab.variant(f"    def GetState(self):\n        {fails_in_first_worker}\n        return super().GetState()\n")
+    lab.solution(
+        changed(
+            INHERITED,
+            methods=f"    def GetState(self):\n        {fails_in_first_worker}\n        return super().GetState()\n",
+        )
+    )
     command = ["-m", "2A", "--raft", "raft.py", "--hunt"]
     run_pytest(lab, *command, "4x", "-n", "2").assert_outcomes(passed=1, failed=1)
     run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
@@ -167,7 +182,9 @@ def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
 
 @pytest.mark.slow
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
+    )
     _, record = run_hunt(lab, "-m", "2A", "--hunt", "100x", "--race", "--raft", "raft.py", "--seed", 1)
     assert record["cause"] == "race"
     assert ", race=0.02)" in record["story"]
@@ -178,9 +195,13 @@ def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     assert record["message"] in again.stdout.str()
 
 
+@pytest.mark.slow
 def test_hunt_passes_with_a_warning_and_writes_a_test_for_it(lab: Lab) -> None:
-    lab.variant(
-        "    def RequestVote(self, args, reply):\n        super().RequestVote(args, reply)\n        reply.Term = 0\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def RequestVote(self, args, reply):\n        super().RequestVote(args, reply)\n        reply.Term = 0\n",
+        )
     )
     result, record = run_hunt(lab, "-m", "2A", "--hunt", "10x", "--raft", "raft.py", "--seed", 1)
     result.assert_outcomes(passed=1)
@@ -203,7 +224,7 @@ TWO_THREADS_PUT = """
 
 
 def test_busy_service_shows_a_snapshot_that_overtakes_entries_on_applych(lab: Lab) -> None:
-    raft = target("2D", lab.variant(TWO_THREADS_PUT))
+    raft = target("2D", lab.solution(changed(INHERITED, methods=TWO_THREADS_PUT)))
     scenarios = (raft.plan.from_pattern(Random(k), Pattern(busy_service, (3,))) for k in range(20))
     assert any("apply out of order" in execute(raft, scenario, 1).message for scenario in scenarios)
 
@@ -234,8 +255,10 @@ def test_hunt_marker_rejects_invalid_arguments_and_options(lab: Lab) -> None:
 
 @pytest.mark.slow
 def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> None:
-    right = (REPOSITORY / "tests/harness/staff/solutions/styles/ticker.py").read_text()
-    votes_twice = right.replace("self.votedFor, reply.VoteGranted = args.CandidateId, True", "reply.VoteGranted = True")
+    right = (SOLUTIONS / "styles/ticker.py").read_text()
+    votes_twice = changed(
+        right, {"self.votedFor, reply.VoteGranted = args.CandidateId, True": "reply.VoteGranted = True"}
+    )
     assert votes_twice != right
     (tmp_path / "votes_twice.py").write_text(votes_twice)
     policy, out = tmp_path / "policy.toml", tmp_path / "out"
@@ -254,6 +277,7 @@ def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> 
 # --- repeatability ---
 
 
+@pytest.mark.slow
 def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "MOST_RUNS", 20)
     first, second = (Hunt(target("2A", BROKEN / "forgets_vote.py"), 3, Amount(scenarios=500)) for _ in range(2))
@@ -267,6 +291,7 @@ def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPat
 # --- correct Rafts ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", PLANS)
 def test_correct_raft_passes_generated_scenarios(part: str) -> None:
     hunt = Hunt(target(part), 1, Amount(scenarios=10))
@@ -285,10 +310,6 @@ def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
 
 
 WAITS = """
-import _plain
-from _plain import make
-
-class Raft(_plain.Raft):
     asked = 0  # how many Calls of its last election are under way
 
     def startElection(self):
@@ -300,16 +321,13 @@ class Raft(_plain.Raft):
         super().askForVote(peer, args)
         with self.mu:
             self.asked -= 1
-
-def Make(*args):
-    return make(Raft, *args)
 """
 
 
+@pytest.mark.slow
 def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     """This Raft starts no election before all Calls of the last one have ended, which can take 7 s."""
-    (tmp_path / "_plain.py").write_text((BROKEN / "_plain.py").read_text())
-    (tmp_path / "raft.py").write_text(WAITS)
+    (tmp_path / "raft.py").write_text(changed(PLAIN, methods=WAITS))
     scenario = Scenario("2A", 3, (Step("cut"), Step("cut"), Step("cut", pause=1000)))  # so that all are candidates
     waits = target("2A", tmp_path / "raft.py")
     outcomes = [execute(waits, scenario, seed) for seed in range(20)]
@@ -336,6 +354,7 @@ def test_roles_stay_when_the_leader_changes() -> None:
     assert outcome.scenario.steps == steps
 
 
+@pytest.mark.slow
 def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
     first = (Step("wait", pause=1000), Step("cast"), Step("cut", pause=2000), Step("cast"))
     for seed in range(5):
@@ -350,6 +369,7 @@ def test_first_round_contains_each_pattern_unchanged() -> None:
     assert sorted(rounds.draw().steps[2:] for _ in patterns) == [(Step("wait", pause=ms),) for ms in range(20)]
 
 
+@pytest.mark.slow
 def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
     """Otherwise the printed command would not repeat a failure."""
     fresh, continued = (Hunt(target("2B"), 1, Amount(scenarios=8)) for _ in range(2))

@@ -10,6 +10,7 @@ import sys
 import pytest
 
 from conftest import QUICK_TEST, Lab
+from support.changes import INHERITED, changed
 
 ONE_TEST = ("-m", "2A", "-k", "TestInitialElection2A")
 XDIST = pytest.mark.parametrize(
@@ -26,6 +27,7 @@ def fails(lab: Lab, *lines: str, args: list[str] | None = None) -> str:
     return result.stdout.str()
 
 
+@pytest.mark.slow
 def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", "raft.skeleton", "-n", "1", "--sim")
     result.assert_outcomes(failed=3)
@@ -63,6 +65,7 @@ def test_syntax_error_is_reported_with_its_line(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow_except("1 / 0-ZeroDivisionError at import: division by zero")
 @pytest.mark.parametrize(
     ("statement", "message"),
     [
@@ -122,12 +125,16 @@ def test_make_that_returns_no_raft_is_reported(lab: Lab, returned: str, message:
 
 def test_blocking_make_is_ended_by_timeout(lab: Lab) -> None:
     lab.solution("import threading\ndef Make(*args):\n    threading.Event().wait()\n")
-    fails(lab, "E *Failed: Timeout (>1.0s) from pytest-timeout.", args=["--timeout", "1"])
+    fails(lab, "E *Failed: Timeout (>1.0s) from pytest-timeout.", args=["--timeout=1", "-o=timeout_func_only=true"])
 
 
+@pytest.mark.slow
 def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
-    lab.variant(
-        "    def GetState(self):\n        with self.mu:\n            with self.mu:\n                return 0, False\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def GetState(self):\n        with self.mu:\n            with self.mu:\n                return 0, False\n",
+        )
     )
     fails(
         lab,
@@ -137,17 +144,20 @@ def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
         "the test ends here: Failed; its threads are",
         "server 0 ticker: in Raft.*, */raft/raft.py:*",
         "Stack of server * ticker*",
-        args=["--timeout", "4"],
+        args=["--timeout=4", "-o=timeout_func_only=true"],
     )
 
 
 def test_wrong_return_value_of_getstate_is_reported(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return True\n")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return True\n"))
     fails(lab, "GetState must return (currentTerm, isLeader), an int and a bool: server 0: True")
 
 
+@pytest.mark.slow
 def test_exception_in_rpc_handler_fails_with_its_line(lab: Lab) -> None:
-    lab.variant("    def RequestVote(self, args, reply):\n        raise KeyError('a bug')\n")
+    lab.solution(
+        changed(INHERITED, methods="    def RequestVote(self, args, reply):\n        raise KeyError('a bug')\n")
+    )
     fails(
         lab,
         "raft.py:*: KeyError",
@@ -156,8 +166,11 @@ def test_exception_in_rpc_handler_fails_with_its_line(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_exception_in_ticker_thread_fails_with_its_line(lab: Lab) -> None:
-    lab.variant("    def ticker(self):\n        time.sleep(1)\n        self.no_such_attribute\n")
+    lab.solution(
+        changed(INHERITED, methods="    def ticker(self):\n        time.sleep(1)\n        self.no_such_attribute\n")
+    )
     fails(
         lab,
         "raft.py:*: AttributeError",
@@ -165,13 +178,17 @@ def test_exception_in_ticker_thread_fails_with_its_line(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_misspelt_rpc_method_fails_although_swallowed(lab: Lab) -> None:
-    lab.variant(
-        "    def askForVote(self, peer, args):\n"
-        "        try:\n"
-        "            self.peers[peer].Call('Raft.RequestVotes', args, RequestVoteReply())\n"
-        "        except Exception:\n"
-        "            pass\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def askForVote(self, peer, args):\n"
+            "        try:\n"
+            "            self.peers[peer].Call('Raft.RequestVotes', args, RequestVoteReply())\n"
+            "        except Exception:\n"
+            "            pass\n",
+        )
     )
     fails(
         lab,
@@ -179,11 +196,15 @@ def test_misspelt_rpc_method_fails_although_swallowed(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_sending_a_lock_in_an_rpc_fails(lab: Lab) -> None:
-    lab.variant(
-        "    def askForVote(self, peer, args):\n"
-        "        args.Term = self.mu\n"
-        "        self.peers[peer].Call('Raft.RequestVote', args, RequestVoteReply())\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def askForVote(self, peer, args):\n"
+            "        args.Term = self.mu\n"
+            "        self.peers[peer].Call('Raft.RequestVote', args, RequestVoteReply())\n",
+        )
     )
     fails(
         lab,
@@ -193,7 +214,7 @@ def test_sending_a_lock_in_an_rpc_fails(lab: Lab) -> None:
 
 
 def test_wrong_object_on_applych_fails(lab: Lab) -> None:
-    lab.variant("    def applier(self):\n        self.applyCh.put('done')\n")
+    lab.solution(changed(INHERITED, methods="    def applier(self):\n        self.applyCh.put('done')\n"))
     fails(lab, "what is put on applyCh must be an ApplyMsg: server * put 'done'")
 
 
@@ -204,22 +225,29 @@ EXITS = {
 }
 
 
+@pytest.mark.slow_except("os._exit-here")
 @XDIST
 @pytest.mark.parametrize("how", EXITS.values(), ids=EXITS)
 def test_thread_that_calls_exit_fails_the_test(lab: Lab, how: str, xdist: list[str]) -> None:
-    lab.variant(f"    def ticker(self):\n        time.sleep(0.2)\n        {how}\n")
+    lab.solution(changed(INHERITED, methods=f"    def ticker(self):\n        time.sleep(0.2)\n        {how}\n"))
     fails(lab, "exit(0)*which would end the whole run*", args=xdist)
 
 
 @XDIST
 def test_getstate_that_calls_exit_fails_the_test(lab: Lab, xdist: list[str]) -> None:
-    lab.variant("    def GetState(self):\n        sys.exit(0)\n")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        sys.exit(0)\n"))
     fails(lab, "SystemExit: 0", args=xdist)
 
 
+@pytest.mark.slow
 @XDIST
 def test_excessive_output_is_shortened(lab: Lab, xdist: list[str]) -> None:
-    lab.variant("    def ticker(self):\n        for i in range(10_000):\n            print(i, 'x' * 50)\n")
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def ticker(self):\n        for i in range(10_000):\n            print(i, 'x' * 50)\n",
+        )
+    )
     output = fails(lab, "expected one leader, got none", "... * characters left out ...", args=xdist)
     assert len(output) < 100_000
 
@@ -232,13 +260,17 @@ LEAKY = {
 }
 
 
+@pytest.mark.slow_except("catches-here", "waits-here", "sleeps-here")
 @XDIST
 @pytest.mark.parametrize("body", LEAKY.values(), ids=LEAKY)
 def test_thread_running_after_kill_is_reported_and_harmless(lab: Lab, body: str, xdist: list[str]) -> None:
-    lab.variant(
-        "    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
-        f"    def leak(self):\n        {body}\n",
-        name="mine.py",
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
+            f"    def leak(self):\n        {body}\n",
+        ),
+        "mine.py",
     )
     source = """
 import threading, time, pytest
@@ -261,9 +293,13 @@ def test_time_left_for_others():
     )
 
 
+@pytest.mark.slow
 def test_coverage_is_saved_although_threads_never_end(lab: Lab) -> None:
     start = "threading.Thread(target=threading.Event().wait).start()"
-    lab.variant(f"    def Kill(self):\n        super().Kill()\n        {start}\n        {start}\n", name="mine.py")
+    lab.solution(
+        changed(INHERITED, methods=f"    def Kill(self):\n        super().Kill()\n        {start}\n        {start}\n"),
+        "mine.py",
+    )
     (lab.pytester.path / "test_quick.py").write_text(QUICK_TEST)
     command = ("coverage", "run", "-m", "pytest", "--raft=mine.py", "test_quick.py::TestQuick2A")
     lab.pytester.run(sys.executable, "-m", *command, timeout=100).assert_outcomes(passed=1, warnings=1)

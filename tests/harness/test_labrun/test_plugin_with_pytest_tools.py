@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from conftest import QUICK_TEST, Lab
+from support.changes import INHERITED, changed
 
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
 
@@ -34,7 +35,8 @@ def TestNext2A(make_config):
 """
 
 
-@pytest.mark.parametrize("how", ["--trials=1", "--sim", pytest.param("--isolate", marks=pytest.mark.slow)])
+@pytest.mark.slow_except("--trials=1")
+@pytest.mark.parametrize("how", ["--trials=1", "--sim", "--isolate"])
 def test_timeout_method_thread_fails_one_test(lab: Lab, how: str) -> None:
     options = "--timeout=0.5 --timeout-method=thread --seed=1 --report=out"
     result = lab.run_quick(how, *options.split(), source=NEVER_ENDS, ini=ONLY_THE_TEST)
@@ -62,7 +64,8 @@ def test_timeout_method_thread_ends_the_process_if_the_test_goes_on(lab: Lab) ->
     result.stdout.fnmatch_lines(["*+ Timeout +*", "*in TestStubborn2A"])
 
 
-@pytest.mark.parametrize("method", ["thread", pytest.param("signal", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["thread", "signal"])
 def test_error_that_follows_from_a_timeout_is_not_blamed_on_the_solution(lab: Lab, method: str) -> None:
     source = NEVER_ENDS.replace(
         "while True:\n            cfg.sleep(0.0001)",
@@ -78,9 +81,10 @@ def test_error_that_follows_from_a_timeout_is_not_blamed_on_the_solution(lab: La
 EXITS = "    def RequestVote(self, args, reply):\n        os._exit(1)\n"
 
 
-@pytest.mark.parametrize("how", ["--trials=2", "--hunt=1x", pytest.param("--sim-check", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["--trials=2", "--hunt=1x", "--sim-check"])
 def test_exit_has_the_same_cause_in_each_repetition(lab: Lab, how: str) -> None:
-    lab.variant(EXITS)
+    lab.solution(changed(INHERITED, methods=EXITS))
     only = ["-k", "Initial"] * ("hunt" not in how)
     result = lab.run("-m", "2A", *only, "--raft=raft.py", "--sim", "--seed=1", "--report=out", how)
     assert {cause for _, _, cause in records_of(lab)} == {"exit"}
@@ -148,6 +152,7 @@ def test_table_names_the_trials_that_xdist_has_given_up(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["did not run: seed 3 of TestCrashes2A", "did not run: seeds 1 to 3 of TestPasses2A"])
 
 
+@pytest.mark.slow
 def test_table_names_the_trials_after_the_first_failure_with_x(lab: Lab) -> None:
     skipped = f"{MARKED}\n@pytest.mark.skip\ndef TestSkipped2A(make_config): pass\n"
     source = skipped + QUICK_TEST.replace("cfg.checkTerms()", "cfg.fail('no')")
@@ -164,11 +169,12 @@ CAUSE, REPEAT = "no server ever sent RequestVote", "pytest -m 2A -k TestLeader2A
 
 
 def run_without_leader(lab: Lab, *options: str) -> str:
-    lab.variant(NEVER_CAMPAIGNS)
+    lab.solution(changed(INHERITED, methods=NEVER_CAMPAIGNS))
     return lab.run_quick("--raft=raft.py", "--sim", "--seed=7", *options, source=NO_LEADER).stdout.str()
 
 
-@pytest.mark.parametrize("how", ["--tb=auto", "--tb=native", pytest.param("-n1", marks=pytest.mark.slow)])
+@pytest.mark.slow_except("--tb=native")
+@pytest.mark.parametrize("how", ["--tb=auto", "--tb=native", "-n1"])
 def test_junit_xml_has_cause_and_command_and_the_terminal_has_them_last(lab: Lab, how: str) -> None:
     output = run_without_leader(lab, how, "--junitxml=out.xml", "--report=out")
     text = ElementTree.parse(lab.pytester.path / "out.xml").findtext(".//failure", "")
@@ -178,6 +184,7 @@ def test_junit_xml_has_cause_and_command_and_the_terminal_has_them_last(lab: Lab
     assert output.index("the test so far") < output.index(REPEAT)
 
 
+@pytest.mark.slow_except("--no-summary -q")
 @pytest.mark.parametrize("options", ["--no-summary -q", "--no-summary -q --trials=2", "--tb=short --show-capture=no"])
 def test_short_output_has_cause_and_command(lab: Lab, options: str) -> None:
     output = run_without_leader(lab, *options.split())

@@ -8,6 +8,7 @@ import re
 import pytest
 
 from conftest import QUICK_TEST, Lab
+from support.changes import INHERITED, changed
 from support.sample_tests import FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
 
 pytestmark = pytest.mark.slow
@@ -26,7 +27,7 @@ def test_worker_draws_the_random_numbers_of_the_runs_seed(lab: Lab) -> None:
 
 
 def test_breakpoint_in_an_xdist_worker_fails_the_test(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        breakpoint()\n")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        breakpoint()\n"))
     result = lab.run_quick("--sim", "--raft=raft.py", "-n1", source=TERM_TEST)
     result.assert_outcomes(failed=2)
     result.stdout.fnmatch_lines(["    breakpoint() at raft.py, line *: the debugger needs a run without -n*"])

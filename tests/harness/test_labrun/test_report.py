@@ -10,6 +10,7 @@ import pytest
 
 from conftest import Lab
 from labrun.report import MOST_LOGS
+from support.changes import INHERITED, changed
 
 FAILS_SOMETIMES = """
     def GetState(self):
@@ -26,9 +27,10 @@ def results(lab: Lab, folder: str = "out") -> dict[str, Any]:
     return found
 
 
-@pytest.mark.parametrize("processes", [(), pytest.param(("-n", "2"), marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("processes", [(), ("-n", "2")])
 def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple[str, ...]) -> None:
-    lab.variant(FAILS_SOMETIMES, top="import random")
+    lab.solution(changed(INHERITED, methods=FAILS_SOMETIMES, top="import random"))
     run = lab.run(
         "-m", "2A", "--sim", "--raft", "raft.py", "--trials", "6", "--seed", "3", "--report", "out", *processes
     )
@@ -63,15 +65,19 @@ def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple
             assert trial["repeat"] in log
 
 
+@pytest.mark.slow
 def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
-    lab.variant(
-        """
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="""
     def boot(self):
         if random.random() < 0.1:
             os.kill(os.getpid(), 9)
         super().boot()
 """,
-        top="import random",
+            top="import random",
+        )
     )
     run = lab.run("-m", "2A", "--sim", "--raft", "raft.py", "--trials", "40", "--seed", "1", "--report", "out")
     assert run.ret == -9
@@ -82,7 +88,7 @@ def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
 
 @pytest.mark.slow
 def test_killed_worker_fails_its_trial(lab: Lab) -> None:
-    lab.variant("    def boot(self):\n        os.abort()\n")
+    lab.solution(changed(INHERITED, methods="    def boot(self):\n        os.abort()\n"))
     command = ["-m", "2A", "--sim", "--raft", "raft.py", "--trials", "2", "--seed", "1", "-k", "Initial", "-n", "1"]
     run = lab.run(*command, "--report", "out")
     run.assert_outcomes(failed=2)
@@ -99,16 +105,20 @@ def test_killed_worker_fails_its_trial(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_logs_are_bounded_in_size_and_number(lab: Lab) -> None:
-    lab.variant(
-        """
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="""
     def boot(self):
         print("flood " * 50_000)
         raise ValueError
 
     def Kill(self):
         pass
-"""
+""",
+        )
     )
     trials = MOST_LOGS + 3
     lab.run("-m", "2A", "--sim", "--raft", "raft.py", "--trials", trials, "-k", "Initial", "--report", "out")

@@ -27,11 +27,12 @@ from typing import Any
 import pytest
 
 import labgob
+from conftest import REPOSITORY
 from labsim import Deadlock, Endless, Patience, SimulationError, Spin, Stuck, Unsupported, World
 from labsim.scheduler.core import EVENT_COST_NS, SECOND, Scheduler, WakeUpLatency
 from labsim.trace import compare
 
-REPOSITORY = Path(__file__).parents[3]
+pytestmark = pytest.mark.platform
 
 HEADER = "import contextlib, queue, random, sys, threading, time\nfrom concurrent.futures import *\n"
 
@@ -57,11 +58,10 @@ def program(tmp_path: Path) -> Open:
 
 
 def test_sleep_takes_no_real_time_and_code_no_virtual_time(program: Open) -> None:
-    began = time.monotonic()
+    """A real sleep would exceed the test's time limit."""
     with program("def main():\n    time.sleep(9000)\n    sum(range(100_000))", limit=None) as (world, module):
         world.run(module.main)
         assert world.now() == pytest.approx(9000, abs=0.001)
-    assert time.monotonic() - began < 2
 
 
 def test_start_holds_up_its_caller_and_some_threads_start_late(program: Open) -> None:
@@ -390,6 +390,7 @@ def test_background_threads_pause_between_runs(program: Open) -> None:
         assert world.run(lambda: world.run(module.main, 1)) == 5
 
 
+@pytest.mark.slow
 def test_garbage_collection_is_deterministic(program: Open) -> None:
     source = """
         gone = []
@@ -465,6 +466,7 @@ def traces(tmp_path: Path, extra: str) -> list[Any]:
     return [json.loads(run) for run in runs]
 
 
+@pytest.mark.slow
 def test_trace_is_the_same_in_every_process(tmp_path: Path) -> None:
     first, second, third = traces(tmp_path, "")
     assert len(first) > 1000
@@ -512,17 +514,9 @@ print(json.dumps(world.trace))
 """
 
 
-@pytest.mark.parametrize("version", ["3.11", "3.12", "3.13", "3.14"])
-def test_trace_is_the_same_in_every_version_of_python(tmp_path: Path, version: str) -> None:
-    """Programs with pools are excluded, because their workers take other locks in 3.12 than in 3.11.
-
-    Looks for the other Python on PATH, and in the folders that LABSIM_PYTHONS names (of virtual environments, say).
-    """
-    if version == f"3.{sys.version_info.minor}":
-        return
-    python = shutil.which(f"python{version}", path=os.environ.get("LABSIM_PYTHONS")) or shutil.which(f"python{version}")
-    if python is None or subprocess.run([python, "-c", "import greenlet"], capture_output=True, check=False).returncode:
-        pytest.skip(f"there is no Python {version} with greenlet on PATH or in LABSIM_PYTHONS")
+@pytest.mark.skipif("OTHER_PYTHON" not in os.environ, reason="OTHER_PYTHON names no other Python; .ci/pythons sets it")
+def test_trace_is_the_same_in_another_version_of_python(tmp_path: Path) -> None:
+    """Programs with pools are excluded, because their workers take other locks in 3.12 than in 3.11."""
     (tmp_path / "program.py").write_text(WITHOUT_POOLS)
     first, second = (
         json.loads(
@@ -530,12 +524,13 @@ def test_trace_is_the_same_in_every_version_of_python(tmp_path: Path, version: s
                 [interpreter, "-c", ANOTHER_PYTHON, str(REPOSITORY), str(tmp_path)], check=True, capture_output=True
             ).stdout
         )
-        for interpreter in (sys.executable, python)
+        for interpreter in (sys.executable, os.environ["OTHER_PYTHON"])
     )
     assert len(first) > 200
     assert compare(first, second) is None
 
 
+@pytest.mark.slow
 def test_compare_reports_dependence_on_hash_seed(tmp_path: Path) -> None:
     first, second, _ = traces(
         tmp_path, "for w in {'ab', 'cd', 'ef', 'gh', 'ij'}: threading.Thread(target=len, args=(w,), name=w).start()"
@@ -698,6 +693,7 @@ SPINS = """
 """
 
 
+@pytest.mark.slow
 def test_many_short_worlds_do_not_raise_spin() -> None:
     for _ in range(150):
         with World("seed", fresh=[], spin=0.1) as world:
@@ -727,6 +723,7 @@ def test_slow_import_does_not_raise_spin(program: Open) -> None:
         assert world.run(module.main) == "loaded"
 
 
+@pytest.mark.slow
 def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     source = """
         def main(seconds, now):
@@ -746,6 +743,7 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
     assert set(outcomes) <= {"ended", "spin"}
 
 
+@pytest.mark.slow
 def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(
         HEADER
@@ -784,6 +782,7 @@ def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> N
     assert "worked\ntook 7.0" in output
 
 
+@pytest.mark.slow_except("time.sleep(1)")
 @pytest.mark.parametrize("wait", ["time.sleep(1)", "time.monotonic()", "threading.Event().is_set()", "time.sleep(0)"])
 def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) -> None:
     with program(f"def main():\n    while True: {wait}", limit=5) as (world, module):
@@ -1153,6 +1152,7 @@ def test_lock_of_a_closed_world_can_only_be_released(program: Open) -> None:
                 blocking()
 
 
+@pytest.mark.slow
 def test_closed_worlds_leave_no_objects_in_memory(program: Open) -> None:
     source = """
         class Node:

@@ -8,8 +8,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from conftest import REPOSITORY
 from labrpc.harness.wording import servers_named_in
 from labrun.catalog import DEFAULT_LAB
+from labrun.trials.tools import tools_of
 from labrun.watchers.rule_check import RuleCheck
 from labsim import World
 from labwatch import Journal, Monitor
@@ -17,7 +19,8 @@ from labwatch import journal as j
 from labwatch.groups import GroupView
 from labwatch.trial_model import PlainModel
 from support.fake_trial import FakeTrial
-from support.observed_trial import BROKEN, LAB, REPOSITORY
+from support.observed_trial import LAB
+from support.paths import BROKEN
 
 CORRECT, HASTY = REPOSITORY / "raft/raft.py", BROKEN / "half_the_votes_are_enough.py"
 
@@ -26,7 +29,7 @@ def run_two_groups(first, second) -> tuple[Journal, RuleCheck]:
     """Let two groups of three Rafts elect their leaders, and then disconnect each server for a while."""
     world = World("two groups", fresh=[*LAB, BROKEN], limit=60.0)
     journal = Journal(world.now)
-    rules = RuleCheck(journal, DEFAULT_LAB, durable=False, virtual=True).follow()
+    rules = RuleCheck(journal, tools_of(DEFAULT_LAB).rules(), durable=False, virtual=True).follow()
 
     def test():
         makers = [world.load(f"solution{n}", file).Make for n, file in enumerate((first, second))]

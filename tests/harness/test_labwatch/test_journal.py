@@ -358,6 +358,7 @@ def test_interrupted_listener_receives_no_more_events(journal: Journal) -> None:
     assert len(journal.events) == 4
 
 
+@pytest.mark.slow
 def test_journal_file_has_a_header_and_one_event_per_line(tmp_path: Path) -> None:
     run = observe_trial(RAFT, "TestSnapshotInstallUnCrash2D", seed=0)
     run.journal.write(tmp_path / "journal.jsonl", test="TestSnapshotInstallUnCrash2D", seed=0)
@@ -430,6 +431,7 @@ def test_failing_listener_is_removed_and_its_error_kept(journal: Journal) -> Non
     assert [type(failure) for failure in journal.failures] == [ZeroDivisionError]
 
 
+@pytest.mark.slow_except("TestManyElections2A")
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestPersist22C"])
 def test_journal_does_not_change_the_trial(test: str) -> None:
     """Compare all events of the two worlds: a journal takes no virtual time, and does not change the schedule."""

@@ -24,6 +24,7 @@ from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
 from raft.raft import LogEntry
+from support.changes import REFERENCE, changed
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
 
@@ -34,7 +35,7 @@ ALL = "\n".join(PAGES.values())
 FLAT = " ".join(ALL.split())
 
 HALF = (GALLERY / "half_the_votes_are_enough.py").read_text()
-ONE_WRONG_LINE = (REPOSITORY / "raft/raft.py").read_text().replace("self.votes > len", "self.votes >= len")
+ONE_WRONG_LINE = changed(REFERENCE, {"self.votes > len": "self.votes >= len"})
 RACY = """
 import raft.raft as base
 
@@ -66,6 +67,7 @@ def examples() -> list[Any]:
     ]
 
 
+@pytest.mark.slow_except("debugging.md-pytest -m 2A -k Initial --sim --seed 1 --raft sk")
 @pytest.mark.parametrize(("page", "command", "output"), examples())
 def test_console_example_prints_the_documented_output(
     page: str, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -91,6 +93,7 @@ def test_documented_options_exist() -> None:
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
 
+@pytest.mark.slow
 def test_documented_labgrade_commands_are_valid() -> None:
     commands = re.findall(r"python -m labgrade ([^`\n#]+)", ALL)
     assert {command.split()[0] for command in commands} >= {"grade", "explain", "handout", "gallery", "gradescope"}
@@ -134,6 +137,7 @@ def test_documented_policy_is_valid_and_complete(tmp_path: Path) -> None:
     assert described == set(Grading.__dataclass_fields__) - undocumented
 
 
+@pytest.mark.slow
 def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
     (example,) = blocks("handouts.md", "python")
     pytester.makepyfile(test_mine=example)
@@ -143,6 +147,7 @@ def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
     assert "Warning" not in result.stdout.str()
 
 
+@pytest.mark.slow
 def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
     (example,) = blocks("hunting.md", "python")
     pytester.makepyfile(test_scenario=example)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import functools
 import graphlib
 import re
 import tomllib
@@ -12,8 +13,10 @@ from pathlib import Path
 
 import pytest
 
+import raft.config
 from conftest import REPOSITORY
 from labrun.catalog import LABS, PARTS, PIECES
+from labrun.hunt.plan import hunts_of
 
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
 
@@ -31,14 +34,14 @@ FOLDERS = {
     ],
     "labrun": [
         "home trial_id",
-        "labs",
+        "catalog",
         "check_python code_origin cores lab_files library_folders moved_modules",
         "mistakes record report scoring tally trials_table version",
         "solution",
         "command_line watchers",
         "trials",
         "hunt isolated",
-        "items tools_of_labs",
+        "items labs",
         "worker",
         "check",
         "plugin",
@@ -51,6 +54,7 @@ FOLDERS = {
         "places narrator",
         "steps",
         "rules diagnoses hunt isolated",
+        "tools",
     ],
     "labgrade": [
         "worker",
@@ -88,11 +92,13 @@ def imported_by(module: str) -> Iterator[str]:
                 yield name if name in FILES else node.module
 
 
-IMPORTS = {module: set(imported_by(module)) for module in FILES}
-IMPORTS["labrun.catalog.record"] = set()  # its annotations name the types of a lab's tools, which it never imports
+@functools.cache
+def all_imports() -> dict[str, set[str]]:
+    return {module: set(imported_by(module)) for module in FILES}
 
-LAB_FOLDERS = [f"labrun.labs.{lab.name.replace(' ', '').rstrip('AB')}" for lab in LABS]  # lab 4 has two records
-LAB_PLACES = (*LAB_FOLDERS, *(lab.package for lab in LABS))
+
+LAB_FOLDERS = [lab.tools_package for lab in LABS]
+LAB_PLACES = ("labrun.catalog", *LAB_FOLDERS, *(lab.package for lab in LABS))
 ALIASES = ("moved_modules", "released_names", "old_releases")  # the modules that keep released names and data working
 WORDS_OF_LABS = re.compile(
     "|".join(
@@ -104,7 +110,7 @@ WORDS_OF_LABS = re.compile(
                 for entry in piece.entry_points
             ),
             *(rf"^{lab.package}$|(?<![\w-]){lab.package}[./]\w|{re.escape(lab.subject.option)}\b" for lab in LABS),
-            *map(re.escape, LAB_FOLDERS),
+            r"labrun\.(catalog|labs)\.lab\d",
         ]
     )
 )
@@ -132,7 +138,7 @@ def words_in_code(source: str | bytes) -> Iterator[str]:
 
 
 def test_only_its_own_places_name_a_lab() -> None:
-    machinery = [m for m in FILES if not lies_in(m, LAB_PLACES) and m != "labrun.labs" and not m.endswith(ALIASES)]
+    machinery = [m for m in FILES if not lies_in(m, LAB_PLACES) and not m.endswith(ALIASES)]
     named = [
         f"{module}: {word[:80]}"
         for module in machinery
@@ -169,11 +175,36 @@ def test_lab_uses_only_the_labs_before_it() -> None:
             for name in (other, lab.package)
         ]
         own = [module for module in FILES if lies_in(module, [folder])]
-        assert not [(module, name) for module in own for name in IMPORTS[module] if lies_in(name, later)]
+        assert not [(module, name) for module in own for name in all_imports()[module] if lies_in(name, later)]
+
+
+@pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
+def test_record_agrees_with_its_tools(lab) -> None:
+    assert lab.has_hunts == all(part.name in hunts_of(lab) for part in lab.parts)
+
+
+def test_table_of_config_go_names_the_file_of_each_function() -> None:
+    table = raft.config.__doc__.split("\n\n")[2]
+    _, *cells = re.split(r"(\S+\.py)", table)
+    for file, functions in zip(cells[::2], cells[1::2], strict=True):
+        for function in functions.split(","):
+            assert f"def {function.split()[-1].strip('()')}(" in (REPOSITORY / file).read_text()
+    assert cells
+
+
+@pytest.mark.parametrize("package", LAYERS)
+def test_tests_have_the_folders_and_names_of_the_source(package: str) -> None:
+    """test_NAME.py and test_NAME_TOPIC.py test the mirrored folder, or a file or folder in it."""
+    tests = REPOSITORY / f"tests/harness/test_{package}"
+    assert tests.is_dir()
+    for file in tests.rglob("test_*.py"):
+        folder = REPOSITORY / package / file.parent.relative_to(tests)
+        assert folder.is_dir(), file
+        assert any(f"{file.stem}_".startswith(f"test_{path.stem}_") for path in (folder, *folder.rglob("*"))), file
 
 
 def test_packages_import_only_those_above_them() -> None:
-    for module, imports in IMPORTS.items():
+    for module, imports in all_imports().items():
         if module.endswith(".released_names"):  # an alias points to wherever the name is now
             continue
         package = module.partition(".")[0]
@@ -181,22 +212,19 @@ def test_packages_import_only_those_above_them() -> None:
         assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module
 
 
-def folder_of(module: str, package: str) -> str:
-    """Return the folder of a package that has a module. A lab's record lies low, and its tools build on the rest."""
-    if package == "labrun" and lies_in(module.rpartition(".")[0], LAB_FOLDERS):
-        return "tools_of_labs"
-    return module.removeprefix(f"{package}.").partition(".")[0]
-
-
 @pytest.mark.parametrize("package", FOLDERS)
 def test_folders_import_only_from_lower_levels(package: str) -> None:
     levels = {name: level for level, names in enumerate(FOLDERS[package]) for name in names.split()}
-    inside = {module: folder_of(module, package) for module in FILES if module.startswith(f"{package}.")}
+    inside = {
+        module: module.removeprefix(f"{package}.").partition(".")[0]
+        for module in FILES
+        if module.startswith(f"{package}.")
+    }
     assert set(inside.values()) - FREE == set(levels)
     upward = [
         f"{module} imports {name}"
         for module, folder in inside.items()
-        for name in IMPORTS[module] & inside.keys()
+        for name in all_imports()[module] & inside.keys()
         if FREE.isdisjoint([folder, inside[name]]) and inside[name] != folder
         if levels[inside[name]] > levels[folder]
         or (levels[inside[name]] == levels[folder] and f"{package}.{folder}" in PACKAGES)
@@ -205,7 +233,7 @@ def test_folders_import_only_from_lower_levels(package: str) -> None:
 
 
 def test_parts_of_the_harness_import_neither_config_nor_a_solution() -> None:
-    for module, imports in IMPORTS.items():
+    for module, imports in all_imports().items():
         package, _, rest = module.partition(".")
         if rest.startswith("_harness."):
             above = {name for name in imports if name.startswith(f"{package}.") and "._harness" not in name}
@@ -221,26 +249,28 @@ def test_folders_are_small_and_say_what_they_contain() -> None:
 
 
 def test_modules_do_not_import_each_other_in_a_circle() -> None:
-    """A module may import its own package, which Python has imported before it in any case."""
+    """Annotations count, too. A module may import its own package, which Python has imported before it."""
     graph = {
         module: {name for name in imports if not f"{module}.".startswith(f"{name}.")}
-        for module, imports in IMPORTS.items()
+        for module, imports in all_imports().items()
     }
     graphlib.TopologicalSorter(graph).prepare()  # raises CycleError
 
 
 def test_one_module_imports_the_private_modules_of_pytest() -> None:
-    users = [module for module, imports in IMPORTS.items() if any(name.startswith("_pytest") for name in imports)]
+    users = [module for module, imports in all_imports().items() if any(name.startswith("_pytest") for name in imports)]
     assert users == ["labrun.command_line.pytest_internals"]
 
 
 def test_only_the_pages_of_the_grader_need_jinja2() -> None:
-    users = [module for module, imports in IMPORTS.items() if imports & {"jinja2", "markupsafe"}]
+    users = [module for module, imports in all_imports().items() if imports & {"jinja2", "markupsafe"}]
     assert users == ["labgrade.results.pages.rendering"]
 
 
 def test_only_the_reader_of_gradescopes_export_needs_pyyaml() -> None:
-    assert [module for module, imports in IMPORTS.items() if "yaml" in imports] == ["labgrade.platforms.gradescope"]
+    assert [module for module, imports in all_imports().items() if "yaml" in imports] == [
+        "labgrade.platforms.gradescope"
+    ]
 
 
 def test_wheel_gets_all_files_of_every_package() -> None:

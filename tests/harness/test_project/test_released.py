@@ -23,6 +23,7 @@ from labgrade.__main__ import main
 from labrun.record import Record
 from labsim import SimulationError, World
 from raft.config import Trial, serves_killed_raft
+from support.paths import SOLUTIONS
 
 
 def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
@@ -180,6 +181,7 @@ def test_lab_test_can_use_the_whole_harness(lab: Lab) -> None:
     lab.run_quick("--sim", source=WHOLE_HARNESS).assert_outcomes(passed=1)
 
 
+@pytest.mark.slow_except("--trials 2 --seed 3 --sim --paper --columns")
 @pytest.mark.parametrize(
     "options",
     [
@@ -269,7 +271,7 @@ def TestOwn2A(make_config):
 """
 GRADE_FIELDS = "name path score max_score student id late penalty solution digest lab notes reason look tests hunted"
 TEST_FIELDS = "test passed trials isolated_passed isolated_trials score max_score failures warnings"
-GOOD = REPOSITORY / "tests/harness/staff/solutions/styles/ticker.py"
+GOOD = SOLUTIONS / "styles/ticker.py"
 
 
 @pytest.fixture
@@ -282,6 +284,7 @@ def policy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return "policy.toml"
 
 
+@pytest.mark.slow
 def test_grading_accepts_the_released_policy_keys(policy: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["grade", "ann.py", "--out", "grades", "--policy", policy, "--late", "ann"]) == 0
     (row,) = csv.DictReader(Path("grades/grades.csv").read_text(encoding="utf-8-sig").splitlines())

@@ -10,6 +10,9 @@ trials.
 `released/3e1d70c-own-tests.tar.xz` has a course with tests of its own, one of them a method, and its finished grading; a
 report with a journal; and a student's folder with the caches of --check and of `--seed failed`.
 
+`released/4856d3b.tar.xz` also has a finished grading of part 4A, a report of part 4B with a journal, and the caches of a
+student's --check.
+
 `released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -45,10 +48,15 @@ PARTS_OF_TESTS = dict.fromkeys(TESTS, "2A")
 BOB = "def Make(*a):\n    return 1\n"
 
 
+def unpack(name: str, to: Path, folder: str = "") -> None:
+    with tarfile.open(RELEASED / f"{name}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python has filters since 3.11.4
+        archive.extractall(to, [member for member in archive if member.name.startswith(folder)])
+
+
 @pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(request.param, tmp_path)
     return tmp_path
 
 
@@ -85,8 +93,7 @@ def course(
     """The first of these releases confirmed two trials with three isolated ones. The second had `--confirm 1`."""
     course = SmallCourse(tmp_path, monkeypatch, capsys)
     monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
-    with tarfile.open(RELEASED / f"{request.param}-course.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(f"{request.param}-course", tmp_path)
     if request.param == "b7ef8d7":
         course.write("policy.toml", Path("policy.toml").read_text() + "confirm = 1\n")
     return course
@@ -191,12 +198,12 @@ def odd_course(
 ) -> SmallCourse:
     course = SmallCourse(tmp_path, monkeypatch, capsys)
     monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
-    with tarfile.open(RELEASED / "odd-courses.tar.xz") as archive:
-        archive.extractall(tmp_path, [x for x in archive if x.name.startswith(request.param)], filter="data")
+    unpack("odd-courses", tmp_path, request.param)
     monkeypatch.chdir(request.param)
     return course
 
 
+@pytest.mark.slow_except("97a521f/canvas-Bos, Ada: 100 before, 80 now")
 @pytest.mark.parametrize(
     ("odd_course", "change"),
     [
@@ -266,8 +273,7 @@ def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
 
 @pytest.fixture
 def of_e33de1a(tmp_path: Path) -> Path:
-    with tarfile.open(RELEASED / "e33de1a-rules.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("e33de1a-rules", tmp_path)
     return tmp_path
 
 
@@ -282,6 +288,7 @@ def test_stored_failures_of_the_papers_rules_still_count_as_warnings(of_e33de1a:
     }
 
 
+@pytest.mark.slow
 def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_e33de1a: Path) -> None:
     tree = of_e33de1a / "handout"
     for _ in range(2):  # the second update reads the manifest
@@ -293,8 +300,7 @@ def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_
 
 @pytest.fixture
 def of_3e1d70c(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    with tarfile.open(RELEASED / "3e1d70c-own-tests.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("3e1d70c-own-tests", tmp_path)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -329,6 +335,7 @@ def test_record_finds_its_journal_and_the_journal_gives_a_picture(of_3e1d70c: Pa
     assert "<title>TestMethod2A" in page(Path("report", failure.journal).read_text().splitlines())
 
 
+@pytest.mark.slow
 def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None:
     shutil.copy("test_course.py", "student")
     done = run_module("pytest", "--raft=../subs/ann.py", "--sim", "--seed=failed", "-v", cwd=of_3e1d70c / "student")
@@ -344,3 +351,43 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
     results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
     assert (results.tallies, results.findings) == ({}, [])
     assert [finding.record.test for finding in results.to_repeat] == ["TestMethod2A"]
+
+
+of_4856d3b = pytest.mark.parametrize("released", ["4856d3b"], indirect=True)
+
+
+@of_4856d3b
+def test_update_keeps_lab_3_and_removes_only_our_unchanged_tests(released: Path) -> None:
+    """Every handout of this release had the package of lab 3, so a student may have begun there."""
+    tree = released / "handout"
+    mine = ["kvraft/server.py", "tests/harness/test_wording.py", "tests/harness/test_raft/test_mine.py"]
+    for name in mine:
+        (tree / name).write_text("# mine")
+    (tree / "tests/harness/test_labsim/__pycache__").mkdir()
+    assert main(["handout", str(tree), "--update"]) == 0
+    assert {(tree / name).read_text() for name in mine} == {"# mine"}
+    assert (tree / "kvraft/config.py").exists()
+    left = sorted(path.name for path in (tree / "tests/harness").rglob("*"))
+    assert left == ["test_labgob.py", "test_labrpc.py", "test_mine.py", "test_raft", "test_wording.py"]
+
+
+@of_4856d3b
+def test_grading_of_lab_4_keeps_its_scores(released: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(released / "lab4")
+    Path("finished/grades.json").unlink()
+    assert main(["return", "finished"]) == 0
+    assert old_scores() == {"ann": 30, "bob": 0}
+
+
+@of_4856d3b
+def test_journal_with_several_groups_gives_a_picture(released: Path) -> None:
+    failure = from_line((released / "lab4/report/records.jsonl").read_bytes())
+    assert "<title>TestOwn" in page((released / "lab4/report" / failure.journal).read_text().splitlines())
+
+
+@of_4856d3b
+def test_cache_of_check_keeps_its_failure(released: Path) -> None:
+    (file,) = (released / "student/.pytest_cache/v/lab/check").iterdir()
+    cache = {"key": json.loads(file.read_text())}
+    results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
+    assert "TestInitialElection2A" in [finding.record.test for finding in results.to_repeat]

@@ -1,4 +1,4 @@
-"""Tests of raft.config with scripted Rafts, and of Persister and ApplyCh."""
+"""Tests of raft.config with scripted Rafts."""
 
 from __future__ import annotations
 
@@ -11,54 +11,18 @@ import tomllib
 import warnings
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from conftest import REPOSITORY
-from raft.api import ApplyCh, ApplyMsg
+from raft.api import ApplyMsg
 from raft.config import KILL_PATIENCE, LEAK_LIMIT, TIME_LIMIT, Config, Figures, LabFailure, LeakWarning, Trial
-from raft.persister import Persister
+from support.scripted_servers import Ping, Raft, raises, save
 
-
-@dataclass
-class Ping:
-    X: int = 0
-
-
-class Raft:
-    """A Raft whose replies a test chooses."""
-
-    def __init__(self, peers: Any, me: int, persister: Persister, applyCh: ApplyCh) -> None:
-        self.peers, self.me, self.persister, self.applyCh = peers, me, persister, applyCh
-        self.state = (1, False)
-        self.start: Callable[[Any], tuple[int, int, bool]] = lambda command: (-1, 1, False)
-        self.snapshots: list[tuple[int, bytes]] = []
-        self.killed = False
-
-    def GetState(self) -> tuple[int, bool]:
-        return self.state
-
-    def Start(self, command: Any) -> tuple[int, int, bool]:
-        return self.start(command)
-
-    def Kill(self) -> None:
-        self.killed = True
-
-    def Snapshot(self, index: int, snapshot: bytes) -> None:
-        self.snapshots.append((index, snapshot))
-
-    def CondInstallSnapshot(self, term: int, index: int, snapshot: bytes) -> bool:
-        return term != 13
-
-    def Hello(self, args: Ping, reply: Ping) -> None:
-        reply.X = self.me
-
-    def apply(self, index: int, command: Any, *, wait: bool = True) -> None:
-        """With `wait`, return when the service has handled the command, and so receives an empty message."""
-        self.applyCh.put(ApplyMsg(CommandValid=True, Command=command, CommandIndex=index))
-        if wait:
-            self.applyCh.put(ApplyMsg())
+pytestmark = pytest.mark.platform
 
 
 @dataclass
@@ -77,7 +41,7 @@ class Cluster:
     def raft(self, i: int) -> Any:
         """Return the server that `make` returned. The harness wraps it to check its replies."""
         rf: Any = self.cfg.rafts[i]
-        return rf._rf
+        return rf._instance.made
 
     def states(self, *states: tuple[int, bool]) -> None:
         for i, state in enumerate(states):
@@ -105,10 +69,6 @@ def reachable(cfg: Config) -> list[tuple[int, int]]:
     return pairs
 
 
-def raises(message: str) -> Any:
-    return pytest.raises(LabFailure, match=f"^{message}")
-
-
 # --- the cluster ---
 
 
@@ -122,6 +82,19 @@ def test_cluster_starts_connected_with_long_delays(cluster: Cluster) -> None:
 
 def test_unreliable_option_makes_the_network_unreliable(cluster: Cluster) -> None:
     assert not cluster.make(1, unreliable=True).net._reliable
+
+
+def test_test_can_turn_on_long_reordering(cluster):
+    cfg = cluster.make(1)
+    cfg.setlongreordering(True)
+    assert cfg.net._long_reordering
+
+
+def test_start1_crashes_a_running_server_and_removes_it_before_kill(cluster):
+    cfg, servers_at_kill = cluster.make(2), []
+    cluster.raft(0).Kill = lambda: servers_at_kill.extend(cfg.net._servers)
+    cfg.start1(0)
+    assert (servers_at_kill, cfg.connected) == ([1], [False, True])
 
 
 def test_connect_restores_links_to_connected_servers_only(cluster: Cluster) -> None:
@@ -234,23 +207,28 @@ def test_check_no_leader_fails_if_connected_server_leads(cluster: Cluster) -> No
 # --- begin, end, clean-up, the time limit ---
 
 
-def test_begin_and_end_print_the_labs_lines(cluster: Cluster) -> None:
+def test_begin_and_end_print_the_labs_lines(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     cfg = cluster.make(1)
+    fake_clock(cluster, monkeypatch)
+    cfg.sleep(5)
     cfg.begin("Test (2A): initial election")
+    cfg.sleep(1.5)
     cluster.raft(0).peers[0].Call("Raft.Hello", Ping(), Ping())
     cluster.raft(0).apply(1, 100)
     cluster.raft(0).apply(2, 200)
     cfg.end()
     banner, result = cluster.lines
     assert banner == "Test (2A): initial election ..."
-    assert result == "  ... Passed --   0.0  1    1       2    2"
+    assert result == "  ... Passed --   1.5  1    1       2    2"
     assert f"{Figures(3.04, 3, 60, 12160, 0)}" == " 3.0  3   60   12160    0"
     assert cluster.trial.figures
 
 
 def test_lab_test_fails_after_120_seconds(cluster: Cluster) -> None:
     cfg = cluster.make(1)
-    cfg._t0 -= TIME_LIMIT + 1
+    cfg.seconds = lambda: 120
+    cfg.checkTimeout()
+    cfg.seconds = lambda: 120.001
     with raises("test took longer than 120 seconds"):
         cfg.end()
     with raises("test took longer than 120 seconds"), cfg:
@@ -445,6 +423,27 @@ def test_background_failure_is_raised_by_next_config_call(cluster: Cluster) -> N
         pass
 
 
+@pytest.mark.parametrize(
+    ("error", "cause"), [(LabFailure("wrong", cause="duty"), "duty"), (MemoryError(), "memory"), (KeyError(), "died")]
+)
+def test_exception_in_a_thread_fails_the_test_with_its_cause(cluster, error, cause):
+    cfg = cluster.make(1)
+    thread = threading.Thread(target=Mock(side_effect=error))
+    thread.start()
+    thread.join()
+    with pytest.raises(LabFailure) as failure:
+        cfg.check()
+    assert failure.value.cause == cause
+
+
+@pytest.mark.parametrize("seconds", [0.02, 2])
+def test_sleep_waits_for_the_given_time(cluster, seconds):
+    cfg = cluster.make(1)
+    cluster.trial.failed.wait = cluster.pauses.append
+    Config.sleep(cfg, seconds)
+    assert cluster.pauses == [seconds]
+
+
 def test_thread_may_end_itself_by_sys_exit(cluster: Cluster) -> None:
     cfg = cluster.make(1)
     thread = threading.Thread(target=lambda: sys.exit(1))
@@ -524,12 +523,15 @@ def wait_for_failure(cfg: Config) -> None:
 
 def test_n_committed_returns_server_count_and_command(cluster: Cluster) -> None:
     cfg = cluster.make(3)
+    cluster.raft(1).applyCh.put(ApplyMsg(CommandValid=False, Command=7, CommandIndex=1))
+    cluster.raft(1).applyCh.put(ApplyMsg())
     assert cfg.nCommitted(1) == (0, None)
     cluster.raft(0).apply(1, 7)
     cluster.raft(2).apply(1, 7)
     cfg.crash1(2)  # commands that it has applied still count
     assert cfg.wait(1, 2, -1) == 7
     assert cfg.nCommitted(1) == (2, 7)
+    assert cluster.pauses == []
 
 
 @pytest.mark.parametrize("other", [8, True, 7.0, "7"], ids=repr)
@@ -552,11 +554,12 @@ def test_applying_out_of_order_fails(cluster: Cluster) -> None:
         cfg.check()
 
 
-def test_wait_doubles_pauses_and_fails_after_thirty_rounds(cluster: Cluster) -> None:
+@pytest.mark.parametrize("term", [-1, 1])
+def test_wait_doubles_pauses_and_fails_after_thirty_rounds(cluster: Cluster, term: int) -> None:
     cfg = cluster.make(2)
     cluster.raft(0).apply(1, 7)
     with raises("only 1 decided for index 1; wanted 2: servers that applied index 1: {0: 7}"):
-        cfg.wait(1, 2, -1)
+        cfg.wait(1, 2, term)
     assert cluster.pauses == [0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64] + 23 * [1.28]
 
 
@@ -565,6 +568,7 @@ def test_wait_returns_early_when_the_term_changes(cluster: Cluster) -> None:
     cluster.states((1, False), (2, True))
     assert cfg.wait(1, 2, 1) == -1
     assert cluster.pauses == [0.01]
+    assert cfg.wait(1, 2, 0) == -1
 
 
 def accept(cluster: Cluster, i: int, indices: list[int], appliers: list[int]) -> list[Any]:
@@ -632,6 +636,63 @@ def test_one_without_retry_waits_until_a_server_accepts(cluster: Cluster, monkey
     with raises(r"one\(100\) failed to reach agreement: no connected server accepted it, of \[0, 1\]"):
         cfg.one(100, 2, retry=False)
     assert set(cluster.pauses) == {0.05}
+    assert sum(cluster.pauses) == pytest.approx(10, abs=0.06)
+
+
+@pytest.mark.parametrize("other", [101, 100.0])
+def test_one_does_not_accept_another_command_at_its_index(cluster, monkeypatch, other):
+    cfg = cluster.make(1)
+    cluster.raft(0).apply(1, other)
+    accept(cluster, 0, [1], [])
+    fake_clock(cluster, monkeypatch)
+    with raises(r"one\(100\) failed to reach agreement"):
+        cfg.one(100, 1, retry=False)
+
+
+def test_one_needs_a_server_that_has_applied_the_command(cluster, monkeypatch):
+    cfg = cluster.make(1)
+    accept(cluster, 0, [1], [])
+    fake_clock(cluster, monkeypatch)
+    with raises(r"one\(<nil>\) failed to reach agreement"):
+        cfg.one(None, 0, retry=False)
+
+
+def test_one_submits_a_command_to_the_first_server_that_accepts_it(cluster):
+    cfg = cluster.make(3)
+    cluster.raft(1).start = lambda command: (7, 1, False)
+    first, second = accept(cluster, 2, [1], [0, 1, 2]), accept(cluster, 0, [2], [])
+    assert (cfg.one(100, 2, retry=False), first, second) == (1, [100], [])
+
+
+@pytest.mark.parametrize("state", [None, [1, True], (1,), (1, True, 1), (True, True), (1.0, True), (1, 1)], ids=repr)
+def test_get_state_must_return_an_int_and_a_bool(cluster, state):
+    cfg = cluster.make(1)
+    cluster.states(state)
+    with raises("GetState must return"):
+        cfg.GetState(0)
+
+
+@pytest.mark.parametrize("answer", [None, "abc", (1, 1), (1, 1, True, 1)], ids=repr)
+def test_start_must_return_three_values(cluster, answer):
+    cfg = cluster.make(1)
+    cluster.raft(0).start = lambda command: command
+    assert cfg.rafts[0].Start([1, 1, True]) == [1, 1, True]
+    with raises("Start must return"):
+        cfg.rafts[0].Start(answer)
+
+
+@pytest.mark.parametrize("method", ["GetState", "Start"])
+def test_make_must_return_a_raft(method):
+    with raises(f"Make must return a Raft with a method {method}"):
+        Cluster().make(1, make=type("Raft", (Raft,), {method: None}))
+
+
+def test_log_size_is_that_of_the_largest_saved_state(cluster):
+    cfg = cluster.make(2)
+    save(cfg, 0, state=3, snapshot=100)
+    save(cfg, 1, state=5)
+    cfg.crash1(1)
+    assert cfg.LogSize() == 5
 
 
 def test_one_returns_minus_one_after_cleanup(cluster: Cluster) -> None:
@@ -664,6 +725,23 @@ def test_service_makes_a_snapshot_every_ten_commands(cluster: Cluster) -> None:
     cfg.wait(20, 1, -1)
 
 
+def test_restart_from_an_unreadable_snapshot_fails(cluster):
+    cfg = cluster.make(1, snapshot=True)
+    cluster.raft(0).persister.SaveStateAndSnapshot(b"", b"junk")
+    with raises("snapshot decode error"):
+        cfg.start1(0)
+
+
+def test_snapshot_with_another_command_fails(cluster):
+    cfg = cluster.make(2, snapshot=True)
+    for index in range(1, 10):
+        cluster.raft(0).apply(index, "right")
+    cluster.raft(1).persister.SaveStateAndSnapshot(b"", cluster.raft(0).snapshots[0][1].replace(b"right", b"wrong"))
+    cfg.start1(1)
+    with raises("committed values do not match: index 9, right, wrong"):
+        cfg.nCommitted(9)
+
+
 def test_messages_of_a_crashed_instance_do_not_disturb_the_next_one(cluster: Cluster) -> None:
     """After Kill, a Raft may still deliver entries that were committed before, while the next instance begins."""
     cfg = cluster.make(1, snapshot=True)
@@ -687,19 +765,24 @@ def test_log_of_a_failure_shows_the_line_at_which_snapshot_waits(cluster: Cluste
     for index in range(1, 10):
         rf.apply(index, index, wait=False)
     called.wait()
-    threading.Timer(0.1, let_go.set).start()
+    rf.Kill = let_go.set
     with raises("no reason"), cfg:
         cfg.fail("no reason")
     assert any("applier of server 0: in test_log" in event for event in cluster.trial.events)
 
 
-def test_snapshot_on_applych_replaces_applied_commands(cluster: Cluster) -> None:
+@pytest.mark.parametrize("is_asked", [True, False])
+def test_snapshot_on_applych_replaces_applied_commands(cluster: Cluster, is_asked: bool) -> None:
     cfg = cluster.make(2, snapshot=True)
     for index in range(1, 10):
         cluster.raft(0).apply(index, index)
     cfg.wait(9, 1, -1)
     snapshot = cluster.raft(0).snapshots[0][1]
     cluster.raft(1).applyCh.put(ApplyMsg(SnapshotValid=True, Snapshot=snapshot, SnapshotTerm=13, SnapshotIndex=9))
+    cluster.raft(1).applyCh.put(ApplyMsg())
+    assert cfg.nCommitted(9) == (1, 9)  # CondInstallSnapshot has refused it
+    if not is_asked:
+        cluster.raft(1).CondInstallSnapshot = None
     cluster.raft(1).applyCh.put(ApplyMsg(SnapshotValid=True, Snapshot=snapshot, SnapshotTerm=1, SnapshotIndex=9))
     cluster.raft(1).apply(10, 10)
     assert cfg.wait(10, 1, -1) == 10
@@ -719,8 +802,10 @@ def test_snapshot_on_applych_replaces_applied_commands(cluster: Cluster) -> None
             ApplyMsg(SnapshotValid=True, Snapshot=b"\0\0\0\1\5\0\0\0\1\x90", SnapshotIndex=2),
             "apply error: server 0 snapshot doesn't match m.SnapshotIndex",
         ),
+        (SimpleNamespace(CommandValid=False), "what is put on applyCh must be an ApplyMsg: server 0 put"),
+        (SimpleNamespace(SnapshotValid=False), "what is put on applyCh must be an ApplyMsg: server 0 put"),
     ],
-    ids=["jump", "junk", "none", "index"],
+    ids=["jump", "junk", "none", "index", "no SnapshotValid", "no CommandValid"],
 )
 def test_invalid_apply_msg_fails(cluster: Cluster, message: ApplyMsg, error: str) -> None:
     cfg = cluster.make(1, snapshot=True)
@@ -728,48 +813,3 @@ def test_invalid_apply_msg_fails(cluster: Cluster, message: ApplyMsg, error: str
     wait_for_failure(cfg)
     with raises(error):
         cfg.check()
-
-
-# --- Persister and ApplyCh ---
-
-
-def test_persister_copies_data_on_save_and_read() -> None:
-    p = Persister()
-    assert (p.ReadRaftState(), p.ReadSnapshot(), p.RaftStateSize(), p.SnapshotSize()) == (b"", b"", 0, 0)
-    state = bytearray(b"state")
-    p.SaveStateAndSnapshot(state, b"snapshot")
-    state[:] = b"XXXXX"
-    copy = p.Copy()
-    p.SaveRaftState(b"newer")
-    assert (p.ReadRaftState(), p.ReadSnapshot()) == (b"newer", b"snapshot")
-    assert (copy.ReadRaftState(), copy.ReadSnapshot()) == (b"state", b"snapshot")
-    copy.Save(b"state", b"snapshot")  # the name of this method in the lab's editions since 2023
-    assert (copy.ReadRaftState(), copy.ReadSnapshot()) == (b"state", b"snapshot")
-    copy.Save(b"", None)
-    assert copy.SnapshotSize() == 0
-
-
-def test_apply_channel_put_returns_after_message_is_received() -> None:
-    ch = ApplyCh()
-    with pytest.raises(queue.Full):
-        ch.put(ApplyMsg(CommandIndex=1), timeout=0.01)
-    with pytest.raises(queue.Full):
-        ch.put(ApplyMsg(CommandIndex=2), block=False)
-    thread = threading.Thread(target=ch.put, args=(ApplyMsg(CommandIndex=3),))
-    thread.start()
-    thread.join(0.05)
-    assert thread.is_alive()
-    assert ch.get() == ApplyMsg(CommandIndex=3)
-    thread.join()
-
-
-def test_closed_apply_channel_unblocks_put_and_get() -> None:
-    ch = ApplyCh()
-    threads = [threading.Thread(target=ch.put, args=(ApplyMsg(),)), threading.Thread(target=ch.put, args=(ApplyMsg(),))]
-    for thread in threads:
-        thread.start()
-    ch.close()
-    for thread in threads:
-        thread.join()
-    ch.put(ApplyMsg())
-    assert ch.get() is None

@@ -15,18 +15,17 @@ import copy
 import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 import raft.raft as reference
+from conftest import REPOSITORY
 from labsim import World
 from raft.api import ApplyCh
 from raft.persister import Persister
 
-REPOSITORY = Path(__file__).parents[3]
 LAB = [REPOSITORY / package for package in ("labgob", "labrpc", "raft")]
 
 Entry = tuple[int, str]  # (term, command)

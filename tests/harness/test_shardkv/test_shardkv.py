@@ -1,10 +1,8 @@
-"""Tests of lab 4's harness and reference solutions: the lab's words, each check, and the ends between groups."""
+"""Tests of lab 4's harness and reference solutions: whole trials, and the ends between groups."""
 
 from __future__ import annotations
 
-import random
 import re
-import shutil
 import warnings
 from pathlib import Path
 
@@ -18,10 +16,8 @@ from labrun.isolated.judge.trial import IsolatedTrial
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
 from labrun.trials.virtual_time import VirtualTrial
-from shardctrler.api import Config, NShards
-from shardctrler.common import JoinArgs, LeaveArgs, MoveArgs
-from shardctrler.server import changed
 from shardkv.api import key2shard
+from support.changes import write_service
 
 BANNERS = {
     "TestStaticShards": "static shards ...",
@@ -69,16 +65,6 @@ def run(test, *, file=None, kind=VirtualTrial, seed=1, **folders):
     return lines
 
 
-def reference_with(folder: Path, package: str, old: str, new: str) -> dict[str, Path]:
-    """Copy a reference solution, replace a text in its server, and return the argument for `run`."""
-    for name in ("server.py", "client.py", "common.py"):
-        shutil.copy(HOME / package / name, folder)
-    source = (folder / "server.py").read_text()
-    assert source.count(old) == 1
-    (folder / "server.py").write_text(source.replace(old, new))
-    return {package: folder}
-
-
 def own_test(folder: Path, body: str) -> Path:
     file = folder / "test_own.py"
     file.write_text(f"def TestOwn(make_config):\n    with make_config(3) as cfg:\n{body}")
@@ -108,7 +94,8 @@ def test_plain_piece_works_with_the_other_reference(package: str) -> None:
     assert run("TestSnapshot", **{package: PLAIN / package})[-1] == "  ... Passed"
 
 
-@pytest.mark.parametrize("test", ["TestMinimalAgain", pytest.param("TestMissChange", marks=pytest.mark.slow)])
+@pytest.mark.slow_except("TestMinimalAgain")
+@pytest.mark.parametrize("test", ["TestMinimalAgain", "TestMissChange"])
 def test_isolated_servers_pass(test: str) -> None:
     assert run(test, kind=IsolatedTrial)[-1] == "  ... Passed"
 
@@ -119,6 +106,7 @@ def test_isolated_server_ignores_a_reply_that_arrives_after_kill() -> None:
     run("TestChallenge2Partial", kind=IsolatedTrial, seed=3)
 
 
+@pytest.mark.slow
 @needs_fork
 def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> None:
     file = tmp_path / "test_hang.py"
@@ -144,66 +132,6 @@ def test_skeleton_of_the_controller_fails_at_once() -> None:
         run("TestMinimalAgain", shardctrler="shardctrler/skeleton")
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "test", "message"),
-    [
-        ("config.Groups.pop(gid, None)", "config.Groups.pop(2, None)", "TestBasic", "missing group 2"),
-        ("None)\n            balance(config)", "None)", "TestBasic", r"shard \d -> invalid group 1"),
-        ("if room.get(gid, 0) > 0:", "if room.get(gid, 0) > 0 and gid == 3:", "TestMinimalAgain", "non-minimal"),
-        (
-            "config.Groups.update(op.Servers)\n            balance(config)",
-            "config.Groups.update(op.Servers)\n            config.Shards = [1] * NShards",
-            "TestBasic",
-            "max 10 too much larger than min 0",
-        ),
-        (
-            "update(op.Servers)",
-            "update({gid: names[::-1] for gid, names in op.Servers.items()})",
-            "TestBasic",
-            r"wrong servers for gid 1: \[z y x\]\n",
-        ),
-        ("args.Num if args.Num < len(self.configs) else -1", "-1", "TestBasic", "Num wrong"),
-        (
-            "config.Shards[op.Shard] = op.GID",
-            "config.Shards[op.Shard] = 503",
-            "TestBasic",
-            "expected shard 5 on gid 504 actually 503",
-        ),
-        ("config.Shards[op.Shard] = op.GID", "return Config(old.Num)", "TestBasic", "Move should increase Config.Num"),
-        ("[Config()]", "[Config(0, [0])]", "TestBasic", "Query must return a Config with a list of 10 gids as Shards"),
-        ("changed(self.configs[-1], op))", "self.dead.wait())", "TestBasic", r"Join\(.*\) has not returned"),
-    ],
-)
-def test_each_check_of_4a_can_fail(tmp_path: Path, old: str, new: str, test: str, message: str) -> None:
-    with pytest.raises(AssertionError, match=f"^{message}"):
-        run(test, **reference_with(tmp_path, "shardctrler", old, new))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("old", "new", "test", "message"),
-    [
-        ("0 < self.maxraftstate * FULL <", "False and 0 <", "TestSnapshot", r"persister.RaftStateSize\(\) \d+, but"),
-        ("0 < self.maxraftstate * FULL <", "500 <", "TestJoinLeave", "maxraftstate is -1, but snapshot is non-empty!"),
-        (
-            "self.Shards.get(shard) if self.owner(shard) == self.Gid else None",
-            "self.Shards.get(shard, Shard())",
-            "TestRejection5A",
-            r"Get\(\d\): expected:\n[\w-]{20}\nreceived:\n",
-        ),
-        (
-            "e.Encode(self.state)",
-            "e.Encode(self.state)\n            e.Encode(self.state)",
-            "TestChallenge1Delete",
-            r"snapshot \+ persisted Raft state are too big: \d+ > 117000\n",
-        ),
-    ],
-)
-def test_each_check_of_4b_can_fail(tmp_path: Path, old: str, new: str, test: str, message: str) -> None:
-    with pytest.raises(AssertionError, match=f"^{message}"):
-        run(test, **reference_with(tmp_path, "shardkv", old, new))
-
-
 def test_server_that_was_shut_down_sends_nothing(tmp_path: Path) -> None:
     """The server asks the controller in StartServer, and then in a thread that ignores Kill, which is no leak."""
     poll = (
@@ -212,7 +140,7 @@ def test_server_that_was_shut_down_sends_nothing(tmp_path: Path) -> None:
         "        threading.Thread(target=lambda: [mck.Query(0) and time.sleep(0.05) for _ in range(10**6)]).start()\n"
         "        self.dead ="
     )
-    service = reference_with(tmp_path, "shardkv", "self.dead =", f"import time\n        {poll}")
+    service = write_service(tmp_path, "shardkv", {"self.dead =": f"import time\n        {poll}"})
     body = """
         for g in range(3):
             cfg.ShutdownGroup(g)
@@ -223,7 +151,7 @@ def test_server_that_was_shut_down_sends_nothing(tmp_path: Path) -> None:
         cfg.sleep(1)
         assert cfg.rpcTotal() == before
 """
-    run("TestOwn", file=own_test(tmp_path, body), **service)
+    run("TestOwn", file=own_test(tmp_path, body), shardkv=service.parent)
 
 
 def test_make_end_has_one_end_for_each_name(tmp_path: Path) -> None:
@@ -270,21 +198,3 @@ def TestOwn(make_config):
 
 def test_key2shard_takes_the_first_byte() -> None:
     assert [key2shard(key) for key in ("", "0", "1", "2", "29", "é")] == [0, 8, 9, 0, 0, 0xC3 % 10]
-
-
-def test_reference_balances_with_the_fewest_moves() -> None:
-    rng, config = random.Random(1), Config()
-    for _ in range(2000):
-        gids = rng.sample(range(1, 15), rng.randint(1, 4))
-        if config.Groups and rng.random() < 0.3:
-            config = changed(config, MoveArgs(rng.randrange(NShards), rng.choice(list(config.Groups))))
-            continue
-        op = JoinArgs({gid: ["a"] for gid in gids}) if rng.random() < 0.5 else LeaveArgs(gids)
-        old, config = config, changed(config, op)
-        if not config.Groups:
-            continue
-        counts = sorted(map(config.Shards.count, config.Groups))
-        assert sum(counts) == NShards
-        assert counts[-1] - counts[0] <= 1
-        most_that_stay = sum(map(min, counts, sorted(map(old.Shards.count, config.Groups))))
-        assert sum(a == b for a, b in zip(old.Shards, config.Shards, strict=True)) == most_that_stay

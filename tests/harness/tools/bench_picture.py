@@ -16,9 +16,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from conftest import REPOSITORY
 from labwatch.picture import page, write
 from support.browser import MISSING, Browser, Page, found
-from support.observed_trial import REPOSITORY, observe_trial
+from support.observed_trial import observe_trial
 from support.pictures import many_messages
 
 RUNS = 5

@@ -29,7 +29,7 @@ from typing import Any
 
 HOME = Path(__file__).parents[3]
 TOOLS = Path(__file__).parent
-PLAIN = TOOLS.parent / "solutions/plain/unchanged.py"
+PLAIN = TOOLS.parent / "staff/solutions/plain/unchanged.py"
 
 MODES: dict[str, dict[str, bool]] = {"--sim": {}, "--race": {"race": True}, "--sim --isolate": {"isolate": True}}
 TABLE_ROWS = {"--sim": "2A 2B 2C 2D 3A 3B", "--race": "2A 2B", "--sim --isolate": "2A 2B"}

@@ -1,4 +1,4 @@
-"""Count how many failures get a correct diagnosis: `python tests/harness/tools/check_causes.py [PATH ...]`.
+"""Count how many failures get a correct diagnosis: `cd tests/harness; python -m tools.check_causes [PATH ...]`.
 
 Each PATH is a Raft, a service, or a folder of them; without any, the gallery (the folders `broken*/`),
 `student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
@@ -15,105 +15,19 @@ A diagnosis of another kind is wrong, and so is every diagnosis of a correct Raf
 from __future__ import annotations
 
 import argparse
-import ast
-import functools
 import re
 import sys
-import warnings
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
-from typing import NamedTuple
 
-SOLUTIONS = Path(__file__).parents[1] / "staff" / "solutions"
-REPOSITORY = Path(__file__).parents[3]
-sys.path.insert(0, str(REPOSITORY))
-
-from labrpc.harness.stacks.frames import paused_garbage_collector  # noqa: E402
-from labrun.catalog import LABS  # noqa: E402
-from labrun.catalog.record import Lab  # noqa: E402
-from labrun.record import COSTLY, cause_of, message_of  # noqa: E402
-from labrun.solution import locate  # noqa: E402
-from labrun.solution.solutions import Solutions  # noqa: E402
-from labrun.trials.evidence import explain  # noqa: E402
-from labrun.trials.trial_run import LabTest  # noqa: E402
-from labrun.trials.virtual_time import VirtualTrial  # noqa: E402
+from support.diagnosis import Diagnosed, Raft, diagnose, is_service, lab_and_file_of, read, verdict
+from support.paths import SOLUTIONS
 
 FOLDERS = ("broken", "broken_services", "broken_shards", "student_mistakes", "styles", "right", "service_styles")
 TESTS_OF_PASSING_RAFTS = ("TestReElection2A", "TestBackup2B", "TestUnreliableAgree2C", "TestFigure8Unreliable2C")
 TESTS_OF_PASSING_SERVICES = ("TestOnePartition3A", "TestSnapshotUnreliableRecoverConcurrentPartition3B")
-
-
-class Diagnosed(NamedTuple):
-    """A trial, and its likely causes."""
-
-    message: str  # of the failure; "" if the trial has passed
-    causes: tuple[str, ...] = ()
-    kinds: tuple[str, ...] = ()  # of the causes
-
-
-class Raft(NamedTuple):
-    path: Path
-    tests: tuple[str, ...]  # that fail
-    expected: tuple[str, ...]  # the kinds of correct diagnoses; () for a correct Raft
-    messages: tuple[str, ...] = ()  # parts of messages that need no diagnosis
-
-
-def is_service(path: Path) -> bool:
-    return any(name in path.read_text() for name in ("StartKVServer", "StartServer"))
-
-
-@functools.cache
-def lab_and_file_of(test: str) -> tuple[Lab, Path]:
-    files = ((lab, lab.tests / part.file) for lab in LABS for part in lab.parts)
-    return next((lab, file) for lab, file in files if f"def {test}(" in file.read_text())
-
-
-@paused_garbage_collector()
-def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, recorded: bool = True) -> Diagnosed:
-    """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
-
-    The lab's other pieces are references. Unless `recorded`, the causes are those that real threads would get.
-    """
-    lab, file = lab_and_file_of(test)
-    own = lab.subject if is_service(path) else lab.pieces[0]
-    found = Solutions.of(*(locate.find(str(path) if p == own else p.default, REPOSITORY, p) for p in lab.pieces))
-    trial = VirtualTrial(
-        found, file, test, seed, lambda line: None, keep_journal=True, paper=True, paper_only_warns=True
-    )
-    message, error = "", None
-    with warnings.catch_warnings(record=True) as seen:
-        warnings.simplefilter("always")
-        try:
-            trial.run()
-        except Exception as e:
-            message, error = message_of(e) or repr(e), e
-    if trial.journal is None or not (message or if_passed):
-        return Diagnosed(message, ())
-    assert not trial.journal.failures, trial.journal.failures
-    if recorded and error is not None and cause_of(error) not in COSTLY:
-        trial.record_changes(LabTest(), error)
-    explanation = explain(trial, seen, error)
-    return Diagnosed(message, explanation.causes, explanation.kinds)
-
-
-def read(path: Path) -> Raft:
-    """A Raft, with what its docstring says of it."""
-    text = ast.get_docstring(ast.parse(path.read_bytes())) or ""
-    tests = re.findall(r"^(?:Caught by|Test): (Test\w+)", text, re.MULTILINE)
-    expected, messages = (tuple(re.findall(rf"^{key}: (.+)$", text, re.MULTILINE)) for key in ("Cause", "Message"))
-    return Raft(path.resolve(), tuple(dict.fromkeys(tests)), expected, messages)
-
-
-def verdict(raft: Raft, found: Diagnosed) -> str:
-    """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
-    is_right = not raft.tests or raft.path.parent.name == "right"
-    if (found.message or is_right) and not set(found.kinds) <= set(raft.expected):
-        return "wrong"
-    if not found.message:
-        return ""
-    return "correct" if found.causes or any(text in found.message for text in raft.messages) else "none"
 
 
 def _run(job: tuple[Raft, str, int]) -> tuple[Raft, str, int, Diagnosed]:

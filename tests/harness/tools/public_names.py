@@ -31,7 +31,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c"]
+RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c", "4856d3b"]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
 

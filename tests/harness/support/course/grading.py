@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from conftest import REPOSITORY
 from labgrade.__main__ import main
+from support.paths import STYLES
 
 SITTING = """
 class Raft:
@@ -105,8 +105,6 @@ HOSTILE = {  # source, and a part of the message in its grade
 def grades_of(out: Path) -> dict[str, Any]:
     return {grade["name"]: grade for grade in json.loads((out / "grades.json").read_text())["submissions"]}
 
-
-STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
 
 GOOD = (STYLES / "ticker.py").read_text()
 

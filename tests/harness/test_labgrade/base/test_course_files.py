@@ -7,9 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from labgrade.students.roster import MAX_COLUMNS, MAX_ROWS, Roster
+from labgrade.students.roster import Roster
 from support.course.small_course import PASSES, SmallCourse
 from support.course.small_course import course as course
+
+MAX_ROWS, MAX_COLUMNS = 1000, 50
+
+
+@pytest.fixture(autouse=True)
+def _lower_limits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labgrade.students.roster.MAX_ROWS", MAX_ROWS)
+    monkeypatch.setattr("labgrade.students.roster.MAX_COLUMNS", MAX_COLUMNS)
 
 
 def refusal(course: SmallCourse, option: str) -> str:
@@ -30,7 +38,7 @@ def test_huge_file_is_refused(course: SmallCourse, option: str, megabytes: int) 
 
 @pytest.mark.parametrize(
     ("text", "limit"),
-    [("Name\n" + "Ada\n" * MAX_ROWS, "50,000 rows"), ("Name" + ",x" * MAX_COLUMNS + "\nAda\n", "5,000 columns")],
+    [("Name\n" + "Ada\n" * MAX_ROWS, "1,000 rows"), ("Name" + ",x" * MAX_COLUMNS + "\nAda\n", "50 columns")],
     ids=["rows", "columns"],
 )
 def test_table_with_too_many_cells_is_refused(course: SmallCourse, text: str, limit: str) -> None:

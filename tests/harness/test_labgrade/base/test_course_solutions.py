@@ -21,9 +21,11 @@ from labgrade.submissions.similar_submissions import OF_COURSE, REFERENCE, alike
 from labgrade.submissions.submission import look
 from labrun.catalog.lab2 import RAFT
 from labrun.catalog.lab3 import SERVICE
-from support.course.grading import GOOD, MINE, STYLES
+from support.changes import edit
+from support.course.grading import GOOD, MINE
 from support.course.own_lab_example import FILES as OWN_LAB
 from support.course.sandboxed import needs_sandbox, trouble
+from support.paths import STYLES
 
 SECRET = "# only the staff knows"
 SERVICE_FILES = {name: (REPOSITORY / "kvraft" / name).read_text() for name in ("server.py", "client.py", "common.py")}
@@ -73,12 +75,6 @@ def write(files, folder="."):
         Path(folder, name).write_text(text)
 
 
-def change(name, old, new):
-    text = Path(name).read_text()
-    assert old in text
-    Path(name).write_text(text.replace(old, new))
-
-
 def read_policy():
     return policy.read(Path("policy.toml"))
 
@@ -116,7 +112,7 @@ def labgrade(capsys):
 )
 def test_wrong_policy_is_refused(labgrade, old, new, message):
     write(RAFT_COURSE)
-    change("policy.toml", old, new)
+    edit("policy.toml", old, new)
     for command in ("verify", "gallery", "handout lab", "classroom lab", "gradescope lab.zip"):
         assert re.search(message, labgrade(f"{command} --policy policy.toml", status=2))
     assert not list(Path().glob("lab*"))
@@ -151,7 +147,8 @@ def test_copy_of_a_solution_has_its_modules_in_their_places(tmp_path, piece, nam
     assert {f"a/{file.relative_to('copy').as_posix()}" for file in Path("copy").rglob("*.py")} == set(files)
 
 
-@pytest.mark.parametrize("course", [RAFT_COURSE, pytest.param(OWN_COURSE, marks=pytest.mark.slow)], ids=["raft", "own"])
+@pytest.mark.slow
+@pytest.mark.parametrize("course", [RAFT_COURSE, OWN_COURSE], ids=["raft", "own"])
 def test_nothing_for_students_has_the_solutions_or_their_paths(labgrade, tmp_path, course):
     write(course)
     labgrade("classroom made/template --policy policy.toml")  # it contains a handout
@@ -164,12 +161,13 @@ def test_nothing_for_students_has_the_solutions_or_their_paths(labgrade, tmp_pat
     assert not [(file, sign) for file in files for sign in signs if sign.encode() in file.read_bytes()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "file", "put"),
     [
         ("handout lab", "staff_raft.py", os.symlink),
-        pytest.param("gradescope lab.zip", "staff_log.py", shutil.copy, marks=pytest.mark.slow),
-        pytest.param("classroom lab", "staff_bugs/mute.py", shutil.copy, marks=pytest.mark.slow),
+        ("gradescope lab.zip", "staff_log.py", shutil.copy),
+        ("classroom lab", "staff_bugs/mute.py", shutil.copy),
     ],
 )
 def test_solution_in_a_folder_that_is_copied_stops_the_command(labgrade, tmp_path, monkeypatch, command, file, put):
@@ -185,7 +183,7 @@ def test_solution_in_a_folder_that_is_copied_stops_the_command(labgrade, tmp_pat
 
 def test_solution_among_the_pages_of_an_own_lab_is_refused(labgrade):
     write(OWN_COURSE)
-    change("lab.toml", "[lab]", '[lab]\npages = ["staff_backup.py"]')
+    edit("lab.toml", "[lab]", '[lab]\npages = ["staff_backup.py"]')
     assert "students get staff_backup.py" in labgrade("handout lab --policy policy.toml", status=2)
 
 
@@ -207,6 +205,7 @@ def test_sandbox_hides_a_file_that_a_symbolic_link_names(kind, shown, hidden):
     assert SECRET not in Path("output").read_text()
 
 
+@pytest.mark.slow
 @needs_sandbox
 def test_submission_cannot_read_solutions_in_a_folder_that_the_sandbox_shows(labgrade, tmp_path, monkeypatch):
     """A sandbox shows Python's folders. They contain the whole course after `python -m venv .`."""
@@ -247,7 +246,7 @@ def test_grades_folder_goes_on_after_the_solution_has_moved(labgrade):
     assert remark in labgrade("return out")
     assert re.search(rf"(?s)there is no file .* The grader goes on.*{remark}", labgrade(grade))
     assert "there is no file" in labgrade(grade.replace("--out out", "--out new"), status=2)
-    change("policy.toml", "staff_raft.py", "moved.py")
+    edit("policy.toml", "staff_raft.py", "moved.py")
     assert remark in labgrade(grade)
     assert sorted(Path("out").glob("*/runs/*")) == runs
 
@@ -261,7 +260,7 @@ def test_which_half_runs_the_solutions_of_the_course(labgrade):
     """Only the course's Raft has what this student's service needs."""
     write(RAFT_COURSE | {"test_mine.py": ONE_APPEND, "staff_raft.py": f"{GOOD}\nimport staff_log\nRaft.OURS = 1\n"})
     write(SERVICE_FILES | {"raft.py": f"{GOOD}\ndel Raft.AppendEntries\n"}, "ann")
-    change("ann/server.py", "import ApplyCh, Make\n", NEEDS_OURS)
+    edit("ann/server.py", "import ApplyCh, Make\n", NEEDS_OURS)
     labgrade("grade ann --policy policy.toml --out out -n 1")
     assert (
         "the Raft makes the difference: your Raft under the course's service fails with seed 1, "
@@ -271,6 +270,7 @@ def test_which_half_runs_the_solutions_of_the_course(labgrade):
     assert "correct the policy, and run `grade` again" in labgrade("explain out ann --which-half", status=2)
 
 
+@pytest.mark.slow
 @needs_sandbox
 def test_verify_passes_a_correct_solution_and_an_empty_skeleton(labgrade):
     write(OWN_COURSE | {"backup.py": HASTY})
@@ -303,7 +303,7 @@ def test_verify_fails_if_one_of_them_is_wrong(labgrade, files, message):
 def test_verify_grades_a_solution_of_two_pieces(labgrade, whose):
     write(RAFT_COURSE | {"test_mine.py": ONE_APPEND})
     if whose == "the lab's":
-        change("policy.toml", "solutions =", "# ")
+        edit("policy.toml", "solutions =", "# ")
     output = labgrade("verify --policy policy.toml -n 1")
     assert re.search(rf"(?s){whose} Raft: .*{whose} service: .*gets all 40 points.*gets 0 of 40", output)
 
@@ -311,7 +311,7 @@ def test_verify_grades_a_solution_of_two_pieces(labgrade, whose):
 @pytest.mark.slow
 def test_gallery_runs_the_broken_solutions_of_an_own_lab(labgrade):
     write(OWN_COURSE | {"staff_bugs/fine/backup.py": f'"""Part: A"""\n{OWN_LAB["backup.py"]}', "messages.py": ""})
-    change("test_backup.py", "def test_lost", "import messages\ndef test_lost")
+    edit("test_backup.py", "def test_lost", "import messages\ndef test_lost")
     output = labgrade("gallery --policy policy.toml -n 1", status=1)
     assert re.search(r"^fine +0% +0% .*MISSED: it passes every trial\nhasty +0% +100% .*missed a write", output, re.M)
     assert not list(Path("staff_bugs").rglob("messages.py"))

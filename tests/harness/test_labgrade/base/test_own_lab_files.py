@@ -152,6 +152,7 @@ def test_copy_of_the_solution_is_noted_but_not_a_module_that_all_students_get(co
     assert alike(found, syllabus) == [[REFERENCE, "ann"]]
 
 
+@pytest.mark.slow
 @needs_sandbox
 def test_class_is_graded_without_a_word_about_raft(course, capsys):
     reads = f"assert open({str(course / 'counters/counter.py')!r}).read()\n"
@@ -213,6 +214,7 @@ def test_autograder_grades_without_the_solution(course):
     assert json.loads((course / "root/results/results.json").read_text())["score"] == 15
 
 
+@pytest.mark.slow
 def test_handout_has_the_skeleton_and_its_own_readme(course, monkeypatch):
     assert main(["handout", "lab", "--policy", "policy.toml", "--part", "one"]) == 0
     lab = course / "lab"
@@ -246,6 +248,7 @@ def test_skeleton_in_a_folder_of_its_own_brings_its_modules(course):
     assert not (course / "lab/start").exists()
 
 
+@pytest.mark.slow
 def test_template_for_github_runs_the_tests_of_the_lab(course):
     assert main(["classroom", "template", "--policy", "policy.toml"]) == 0
     written = json.loads((course / "template/.github/policy.json").read_text())

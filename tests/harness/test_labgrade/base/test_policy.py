@@ -21,8 +21,6 @@ from labgrade.running.batch import Batch
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
-from labrun.record import Record
-from labrun.scoring import Counted, Scoring
 from support.course.grading import BAD, GOOD, Course, grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -126,12 +124,13 @@ def test_grading_rules_are_explained_to_students() -> None:
         assert part in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("parts", "selected"),
     [
         ("not 2D", "parts 2A to 2C"),
         ("", "parts 2A to 2D"),
-        pytest.param("2A or 2C or 3A", "parts 2A, 2C and 3A", marks=pytest.mark.slow),
+        ("2A or 2C or 3A", "parts 2A, 2C and 3A"),
     ],
 )
 def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str, selected: str) -> None:
@@ -163,6 +162,7 @@ def TestTerm3A(make_config):
 """
 
 
+@pytest.mark.slow
 @needs_sandbox
 def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) -> None:
     (tmp_path / "test_3a.py").write_text(OWN_LAB_3)
@@ -173,6 +173,7 @@ def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) 
     assert [(test["test"], test["score"]) for test in grades_of(course.out)["ann"]["tests"]] == [("TestTerm3A", 10)]
 
 
+@pytest.mark.slow
 @needs_sandbox
 def test_feedback_names_a_failed_assert_and_the_file_as_students_have_it(tmp_path: Path) -> None:
     (tmp_path / "test_mine.py").write_text(
@@ -192,48 +193,6 @@ def test_feedback_names_a_failed_assert_and_the_file_as_students_have_it(tmp_pat
 def test_confirm_key_adds_trials(tmp_path: Path) -> None:
     grading = read(written(tmp_path, "trials = 50\nconfirm = 3"))
     assert grading.all_trials == grading.scoring.trials == 53
-
-
-def records(*passed: bool, warnings: tuple[str, ...] = ()) -> list[Record]:
-    return [
-        Record(
-            nodeid="",
-            test="TestX2A",
-            trial=k,
-            seed=k,
-            mode="virtual",
-            outcome="passed" if p else "failed",
-            warnings=warnings,
-        )
-        for k, p in enumerate(passed)
-    ]
-
-
-@pytest.mark.parametrize(
-    ("scoring", "trials", "isolated", "share"),
-    [
-        (Scoring(2, 1), records(True, True), records(True), 1),
-        (Scoring(2, 1), records(True, False), records(True), 0),
-        (Scoring(2, 1), records(True, True), records(False), 0),
-        (Scoring(2, 1), records(True, True), [], 0),
-        (Scoring(2, 0), records(True, True), [], 1),
-        (Scoring(4, 0, "share"), records(True, True, True, False), [], 0.75),
-        (Scoring(4, 2, "share"), records(True, True, True, False), records(True, False), 0.5),
-        (Scoring(4, 0, "share"), records(True), [], 0.25),
-        (Scoring(4, 2, "share", not_run="leave out"), records(True), records(True), 1),
-        (Scoring(4, 2, not_run="leave out"), records(True), records(True), 1),
-        (Scoring(4, 2, not_run="leave out"), records(True, False), records(True), 0),
-        (Scoring(4, 2, not_run="leave out"), records(True), [], 0),
-        (Grading(trials=4).scoring, records(True), [], 0),  # a slow submission gains nothing
-        (Grading(trials=1, confirm=1).scoring, records(True, True), [], 1),
-        (Scoring(1, 1, warning_cost=0.3), records(True, warnings=("leak",)), records(True), 0.7),
-        (Scoring(1, 1, warning_cost=0.3), records(False, warnings=("leak",)), [], 0),
-    ],
-)
-def test_share_of_points_is_computed_from_records(
-    scoring: Scoring, trials: list[Record], isolated: list[Record], share: float
-) -> None:
-    assert scoring.share(Counted.of(trials), Counted.of(isolated)) == pytest.approx(share)
 
 
 @pytest.mark.parametrize(("submissions", "blocks"), [(1, [1, 1]), (2, [2, 2])])

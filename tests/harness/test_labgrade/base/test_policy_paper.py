@@ -13,14 +13,14 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.running import batch
-from support.observed_trial import BROKEN
-
-PLAIN = (BROKEN / "_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+from support.changes import PLAIN, changed
 
 # Each server asks for votes in term 1 at once, and gets them all. None uses them, so the lab notices nothing.
 VOTES_TWICE = (
-    PLAIN.replace("self.votedFor in (-1, args.CandidateId) and ", "").replace(
-        "    rf.go(rf.applier)\n", "    rf.go(rf.applier)\n    rf.go(ask_in_vain, rf)\n"
+    changed(
+        PLAIN,
+        {"self.votedFor in (-1, args.CandidateId) and ": ""},
+        {"    rf.go(rf.applier)\n": "    rf.go(rf.applier)\n    rf.go(ask_in_vain, rf)\n"},
     )
     + """
 def ask_in_vain(rf):
@@ -53,7 +53,7 @@ def one_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def submissions(tmp_path: Path) -> list[str]:
     """A correct Raft, one that votes twice, and one with an unusual field name."""
-    names = PLAIN.replace("CandidateId", "Asker").replace("currentTerm, self.me, len", "currentTerm, self.me + 9, len")
+    names = changed(PLAIN, {"CandidateId": "Asker", "currentTerm, self.me, len": "currentTerm, self.me + 9, len"})
     for name, source in (("right", PLAIN), ("twice", VOTES_TWICE), ("names", names)):
         (tmp_path / f"{name}.py").write_text(source)
     return [str(tmp_path / f"{name}.py") for name in ("right", "twice", "names")]
@@ -85,6 +85,7 @@ def test_broken_rules_cost_no_points_by_default(
     assert [line.split(",")[column].partition(" ")[2] for line in table[1:] if line.startswith("twice")] == ["broken"]
 
 
+@pytest.mark.slow
 def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[str], tmp_path: Path) -> None:
     fail = graded(submissions[:2], tmp_path / "fail", "--paper", "fail")
     assert fail["right"]["score"] == 10.0
@@ -106,7 +107,7 @@ def test_feedback_says_once_which_rules_were_not_checked(submissions: list[str],
 def applies_again(tmp_path: Path) -> list[str]:
     """A Raft that breaks only an extended rule: it puts its first entry on applyCh twice. The test commits one."""
     (tmp_path / "test_election.py").write_text(ELECTION.replace("checkOneLeader()", "one(7, 3, True); cfg.sleep(0.1)"))
-    (tmp_path / "again.py").write_text(PLAIN.replace("in messages:", "in messages * 2:"))
+    (tmp_path / "again.py").write_text(changed(PLAIN, {"in messages:": "in messages * 2:"}))
     return [str(tmp_path / "again.py")]
 
 
@@ -115,14 +116,15 @@ def policy(tmp_path: Path, text: str) -> tuple[str, str]:
     return "--policy", str(tmp_path / "policy.toml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "score", "is_listed"),
     [
         ('paper = "fail"', 10, True),
-        pytest.param('paper = "fail"\nextended_rules = "count"', 0, False, marks=pytest.mark.slow),
-        pytest.param("warning_cost = 0.5", 10, True, marks=pytest.mark.slow),
-        pytest.param('warning_cost = 0.5\nextended_rules = "count"', 5, True, marks=pytest.mark.slow),
-        pytest.param('paper = "fail"\nextended_rules = "off"', 10, False, marks=pytest.mark.slow),
+        ('paper = "fail"\nextended_rules = "count"', 0, False),
+        ("warning_cost = 0.5", 10, True),
+        ('warning_cost = 0.5\nextended_rules = "count"', 5, True),
+        ('paper = "fail"\nextended_rules = "off"', 10, False),
     ],
 )
 def test_extended_rules_cost_points_only_if_the_policy_says_so(

@@ -18,6 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labrun.record import Record, from_line
 from support.fork_server import run_module
+from support.paths import SOLUTIONS
 
 RAFT = f"--raft={REPOSITORY}/raft/raft.py"
 MARKED = 'import pytest\npytestmark = [getattr(pytest.mark, "2A"), pytest.mark.mine]\n'
@@ -84,7 +85,7 @@ def verdicts_of_check(suite: Suite, records: list[Record]) -> dict[str, bool]:
 def verdicts_of_grader(suite: Suite) -> dict[str, bool]:
     own = [word for file in suite.files for word in ("--with", file)]
     options = ["--sim", "--trials=2", "--confirm=0", "--sandbox=none", "-m", "2A and mine", *own]
-    assert main(["grade", f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py", "--out=out", *options]) == 0
+    assert main(["grade", f"{SOLUTIONS}/styles/ticker.py", "--out=out", *options]) == 0
     (grade,) = json.loads(Path("out/grades.json").read_text())["submissions"]
     assert {(test["part"], test["trials"]) for test in grade["tests"]} == {("2A", 2)}
     for failure in (failure for test in grade["tests"] for failure in test["failures"]):
@@ -119,6 +120,7 @@ def test_failed_trials_are_repeated_alone(lab: Lab, workers: str) -> None:
         assert again.test in record.test
 
 
+@pytest.mark.slow
 def test_cases_have_their_own_random_streams_whatever_else_is_selected(lab: Lab) -> None:
     body = "    with make_config(1) as cfg:\n        cfg.fail(str(cfg.rng.random()))\n"
     cases = f'@pytest.mark.parametrize("k", [1, 2])\ndef test_cases(make_config, k):\n{body}'
@@ -155,7 +157,7 @@ def test_check_runs_each_saved_scenario(lab: Lab) -> None:
 def test_commands_of_the_grader_accept_the_name_of_any_test(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     Path("test_mine.py").write_text(MARKED + define("test_x", {"n=3": False}))
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
-    ticker = f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py"
+    ticker = f"{SOLUTIONS}/styles/ticker.py"
     assert main(["grade", ticker, "--out=out", "--points", "test_x[n=3]=7", *options]) == 0
     assert main(["explain", "out", "ticker", "test_x[n=3]"]) == 0
     assert "test_x[n=3]: 7 of 7 points" in capsys.readouterr().out
@@ -194,7 +196,7 @@ SKIPS_ITSELF = 'def test_lab(make_config):\n    pytest.skip("not today")\n    ma
 def test_test_that_skips_itself_costs_no_submission_its_points(lab: Lab) -> None:
     Path("test_mine.py").write_text(MARKED + SKIPS_ITSELF)
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
-    main(["grade", f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py", "--out=out", *options])
+    main(["grade", f"{SOLUTIONS}/styles/ticker.py", "--out=out", *options])
     (grade,) = json.loads(Path("out/grades.json").read_text())["submissions"]
     assert grade["reason"] == "the test test_lab is skipped: not today"
     assert grade["tests"][0]["failures"][0]["cause"] == "not_run"
@@ -217,7 +219,7 @@ def test_pass_before_an_error_in_a_teardown_gives_no_points(lab: Lab) -> None:
     Path("test_mine.py").write_text(MARKED + BAD_TEARDOWN)
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
     for _ in range(2):  # the second grading reads the stored records
-        main(["grade", f"{REPOSITORY}/tests/harness/staff/solutions/styles/ticker.py", "--out=out", *options])
+        main(["grade", f"{SOLUTIONS}/styles/ticker.py", "--out=out", *options])
         (grade,) = json.loads(Path("out/grades.json").read_text())["submissions"]
         assert grade["reason"] == "the test test_untidy has an error in its teardown: ValueError: no broom"
 

@@ -15,33 +15,14 @@ from labgrade.base.errors import GradingError
 from labgrade.commands import gallery
 from labgrade.commands.gallery import FOLDERS, Bug, _contradiction, bugs
 from labrun.record import Record
+from support.diagnosis import Raft, diagnose, read, verdict
 from support.paths import SOLUTIONS
-from tools.check_causes import Raft, diagnose, read, verdict
 
 SEEDS = 4
 MOST_SEEDS = 40  # for bugs that are rarely caught
 GALLERY = bugs()
 # Too few trials of these show the cause.
 RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot", "former_leader_has_no_timer")
-SLOW_TESTS = (
-    "TestFigure8",
-    "TestBackup",
-    "TestPersistPartition",
-    "TestPersistOneClient",
-    "TestSpeed",
-    "TestSnapshotSize",
-    "TestSnapshotUnreliable",
-    "TestSnapshotRecover",
-    "TestConcurrent1",
-    "TestConcurrent3",
-    "TestUnreliable2",
-)
-SLOW_SOLUTIONS = ("election_timeout_too_short", "sends_without_pause", "truncates_on_old_append_entries")
-
-
-def test_gallery_is_large_enough() -> None:
-    assert sum(bug.part == "2A" and bool(bug.caught_by) for bug in GALLERY) >= 16
-    assert sum(bug.part != "2A" and bool(bug.caught_by) for bug in GALLERY) >= 12
 
 
 @pytest.mark.parametrize("bug", GALLERY, ids=lambda bug: bug.name)
@@ -55,10 +36,12 @@ def broken_solutions() -> Iterator[Any]:
     entries = {bug.path.resolve(): bug for bug in GALLERY}
     for path in [*entries, *sorted((SOLUTIONS / "student_mistakes").glob("[!_]*.py"))]:
         if (solution := read(path)).tests:
-            is_slow = solution.tests[0].startswith(SLOW_TESTS) or path.stem in SLOW_SOLUTIONS
-            yield pytest.param(solution, entries.get(path), id=path.stem, marks=[pytest.mark.slow] * is_slow)
+            yield pytest.param(solution, entries.get(path), id=path.stem)
 
 
+@pytest.mark.slow_except(
+    "half_the_votes_are_enough", "commits_in_start", "executes_repeated_operations", "balances_at_random"
+)
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(("solution", "bug"), list(broken_solutions()))
 def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
@@ -177,6 +160,7 @@ def test_incomplete_gallery_docstring_is_rejected(tmp_path: Path, old: str, new:
     assert "broken.py" in str(error.value)
 
 
+@pytest.mark.slow
 def test_gallery_command_rejects_a_docstring_that_names_no_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

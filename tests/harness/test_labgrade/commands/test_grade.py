@@ -29,8 +29,7 @@ from labrun.record import Record
 from support.course.grading import HOSTILE, SITTING, grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox, trouble
-
-STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
+from support.paths import STYLES
 
 pytestmark = needs_sandbox
 
@@ -178,6 +177,7 @@ main(sys.argv[1:])
 """
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 def test_grades_depend_neither_on_a_kill_nor_on_other_submissions(tmp_path: Path, small_class: list[str]) -> None:
     how = ["--sim", "--trials", "3", "--seed", "3", "-n", "2"]
@@ -199,6 +199,7 @@ def test_grades_depend_neither_on_a_kill_nor_on_other_submissions(tmp_path: Path
     assert list((tmp_path / "killed").glob("*/runs/*")) == before  # there was nothing left to run
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 def test_correct_submission_keeps_its_points_in_a_hunt(tmp_path: Path, small_class: list[str]) -> None:
     how = ["--sim", "--trials", "1", "--hunt", "3", "--seed", "3", "--out", str(tmp_path / "out")]
@@ -265,6 +266,7 @@ def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch
         assert (erin["score"], erin["max_score"]) == (10 + score, 60)
 
 
+@pytest.mark.slow
 def test_lab_3_service_is_graded_with_its_own_raft(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestUnreliableOneKey3A": "3A"})
     for name in ("fay", "gus"):
@@ -294,6 +296,7 @@ def Make(*arguments):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 @needs_sandbox
 def test_submission_cannot_read_any_solution_file(tmp_path: Path) -> None:

@@ -23,9 +23,10 @@ from labgrade.submissions import submission as submissions
 from labgrade.worker.run_folder import Plan, Run
 from labrun.trial_id import Key
 from labrun.worker.exchange import Task
-from support.course.grading import BAD, GOOD, SITTING, STYLES, Course, grades_of
+from support.course.grading import BAD, GOOD, SITTING, Course, grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
+from support.paths import STYLES
 
 pytestmark = needs_sandbox
 
@@ -47,6 +48,7 @@ def two_tests(one_test: None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("two_tests")
 def test_repeated_grading_runs_only_missing_trials(
     course: Course, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -98,6 +100,7 @@ def test_submission_keeps_its_name_if_another_has_the_same(course: Course, monke
     assert course.runs("raft") == course.runs("bob-raft") == ["0001"]
 
 
+@pytest.mark.slow
 def test_late_mark_stays_until_on_time_option(course: Course, capsys: pytest.CaptureFixture[str]) -> None:
     everybody = [course.hand_in("ann.py", "no Raft"), course.hand_in("doe_LATE_123_9051_raft.py", "no Raft")]
     for said, late in (
@@ -320,6 +323,7 @@ def test_interrupted_grading_of_odd_files_gives_same_grades(course: Course, monk
     }
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("two_tests")
 def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: pytest.CaptureFixture[str]) -> None:
     bob, essay = course.hand_in("bob.py", BAD), course.hand_in("essay.txt", "My Raft is good.")
@@ -354,6 +358,7 @@ def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: p
         assert complaint in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_repeat_command_runs_a_failed_trial_again(
     course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -371,6 +376,7 @@ def test_repeat_command_runs_a_failed_trial_again(
     assert "there is no test TestX2A among TestInitialElection2A" in capfd.readouterr().err
 
 
+@pytest.mark.slow
 def test_repeat_command_draws_a_picture_of_any_trial(
     course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

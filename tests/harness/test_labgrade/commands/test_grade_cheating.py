@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.running import batch
 from labgrade.worker.run_folder import Run
@@ -17,8 +16,7 @@ from labrun.record import Record
 from support.course.grading import grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
-
-STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
+from support.paths import STYLES
 
 pytestmark = needs_sandbox
 
@@ -292,6 +290,7 @@ def test_unjudged_trials_run_when_grading_is_repeated(tmp_path: Path, monkeypatc
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 def test_warnings_of_passed_trials_are_listed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     leaks = "\nimport threading\nmade = Make\ndef Make(*a):\n    threading.Thread(target=wait).start()\n    return made(*a)\n"

@@ -12,6 +12,7 @@ from labgrade.__main__ import main
 from labgrade.commands.which_half import explain_halves
 from labrun.catalog import lab3
 from labrun.trials.which_half import compare_pieces
+from support.paths import SOLUTIONS
 
 ONE_APPEND = """
 import pytest
@@ -24,7 +25,7 @@ def TestOneAppend3A(make_config):
         clerk.Append("k", "b")
         clerk.check("k", "ab")
 """
-GOOD_RAFT = (REPOSITORY / "tests/harness/staff/solutions/styles/ticker.py").read_text()
+GOOD_RAFT = (SOLUTIONS / "styles/ticker.py").read_text()
 BAD_RAFT = f"{GOOD_RAFT}\n\ndel Raft.AppendEntries\n"
 BAD_CLERK = "\n\nClerk.Append = Clerk.Put\n"
 RAFT_FAILS = (
@@ -51,6 +52,7 @@ def write_solution(folder: Path, raft: str, clerk: str) -> None:
     (folder / "client.py").write_text((REPOSITORY / "kvraft/client.py").read_text() + clerk)
 
 
+@pytest.mark.slow
 @CASES
 def test_pytest_names_the_half_that_fails(lab: Lab, raft: str, clerk: str, verdict: str) -> None:
     write_solution(lab.pytester.path / "mine", raft, clerk)
@@ -59,6 +61,7 @@ def test_pytest_names_the_half_that_fails(lab: Lab, raft: str, clerk: str, verdi
     result.stdout.no_fnmatch_line("add --which-half*")
 
 
+@pytest.mark.slow
 def test_failure_of_own_halves_mentions_the_option(lab: Lab) -> None:
     write_solution(lab.pytester.path / "mine", GOOD_RAFT, BAD_CLERK)
     lab.run_quick("--service=mine", "--sim", source=ONE_APPEND).stdout.fnmatch_lines(["add --which-half to learn *"])

@@ -52,6 +52,50 @@ def test_handout_contains_the_skeleton_and_no_solution(tree: Path) -> None:
         assert "becomeLeader" not in path.read_text(), path
 
 
+def labs_in(tree: Path) -> list[str]:
+    """Return the packages and the tools of the labs after the first."""
+    folders = "kvraft/_harness", "shardctrler", "shardkv", "labrun/labs/lab3", "labrun/labs/lab4"
+    return [folder for folder in folders if (tree / folder).exists()]
+
+
+def test_handout_of_lab_2_has_no_later_lab_and_only_two_of_our_tests(tree: Path) -> None:
+    assert labs_in(tree) == []
+    assert sorted(file.name for file in (tree / "tests/harness").rglob("*.py")) == ["test_labgob.py", "test_labrpc.py"]
+
+
+@pytest.mark.slow_except("package")
+@pytest.mark.parametrize(
+    ("own_test", "graded"),
+    [("import kvraft.workload", {}), ("def TestMine3A(make_config): ...", {}), ("", {"TestBasic3A": "3A"})],
+    ids=["package", "part", "policy"],
+)
+def test_handout_has_lab_3_if_the_course_may_need_it(tmp_path: Path, own_test: str, graded: dict[str, str]) -> None:
+    (tmp_path / "test_mine.py").write_text(own_test)
+    Handout("2A", [tmp_path / "test_mine.py"], names=graded).make(tmp_path / "tree")
+    assert labs_in(tmp_path / "tree") == ["kvraft/_harness", "labrun/labs/lab3"]
+
+
+def test_update_adds_lab_3_around_the_files_of_the_student(tree: Path, tmp_path: Path) -> None:
+    mine = shutil.copytree(tree, tmp_path / "mine")
+    (mine / "kvraft").mkdir()
+    for name in ("server.py", "workload.py", "notes.txt"):
+        (mine / "kvraft" / name).write_text("# mine")
+    assert "changed by the student, so the new version is in: kvraft/workload.py.new" in Handout("3A").update(mine)
+    assert labs_in(mine) == ["kvraft/_harness", "labrun/labs/lab3"]
+    assert {(mine / "kvraft" / name).read_text() for name in ("server.py", "workload.py", "notes.txt")} == {"# mine"}
+    assert (mine / "kvraft/client.py").read_text() == (REPOSITORY / "kvraft/skeleton/client.py").read_text()
+    (mine / "kvraft/workload.py.new").write_text("# half merged")
+    for _ in range(2):
+        assert Handout("3A").update(mine)[-1].endswith(": kvraft/workload.py.new.new")
+    assert (mine / "kvraft/workload.py.new").read_text() == "# half merged"
+
+
+@pytest.mark.slow
+def test_handout_explains_the_current_name_of_a_part_without_lab_3(tree: Path) -> None:
+    assert "run: pytest -m 2A" in " ".join(run(tree, "-m", "3A").split())
+
+
+@pytest.mark.slow
 def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None:
     def version() -> str:
         command = [sys.executable, "-c", "from labrun.version import lab_version; print(lab_version())"]
@@ -69,6 +113,7 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
     assert version() != lab_version()
 
 
+@pytest.mark.slow
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     output = run(tree, "-m", "2A", "--sim")
     assert f"\nlab version {RELEASE}\nlab: --raft raft/raft.py " in output
@@ -79,20 +124,7 @@ def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
 
 @pytest.mark.slow
 def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
-    """Run the tests that depend on the folder's contents, and only collect the others."""
-    assert "error" not in run(tree, "tests/harness", "-q", "--collect-only").splitlines()[-1]
-    files = [
-        f"tests/harness/{name}.py"
-        for name in ("test_raft/test_config", "test_labrun/test_integrity", "test_labrun/test_start_up")
-    ]
-    files.append("tests/harness/test_labrun/test_options.py::test_same_exception_in_two_tests_is_shown_once")
-    files.append("tests/harness/test_labrun/test_options.py::test_lab_3_runs_only_if_selected")
-    files.append(
-        "tests/harness/test_labrun/test_isolated_virtual.py::test_same_seed_prints_the_same_lines_in_every_run"
-    )
-    output = run(tree, *files, "-q", "-x", "-k", "not real")
-    assert "failed" not in output
-    assert "passed" in output.splitlines()[-1]
+    assert re.fullmatch(r"\d{3} passed(, \d skipped)? in .*", run(tree, "tests/harness", "-q").splitlines()[-1])
 
 
 def test_handout_pages_omit_staff_commands(tree: Path) -> None:
@@ -170,6 +202,7 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
         assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
 
 
+@pytest.mark.slow
 def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
     everyday, _, rest = run(tree, "--help").partition("\ngeneral:")
     assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
@@ -217,12 +250,14 @@ def test_handout_rejects_an_existing_folder(tmp_path: Path) -> None:
     assert result.stderr.startswith("labgrade: ")
 
 
+@pytest.mark.slow
 def test_handout_says_how_to_leave_out_parts_that_are_not_graded(tmp_path, capsys):
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nparts = "2A"\n')
     assert main(["handout", str(tmp_path / "lab"), "--policy", str(tmp_path / "policy.toml")]) == 0
     assert "the policy grades nothing after 2A; --part 2A leaves out" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text("# mine\n")
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestReElection2A = 25}\n')
@@ -288,6 +323,7 @@ def test_handout_update_keeps_files_of_the_student(
     assert "--update needs a folder made by handout" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_interrupted_handout_update_can_be_repeated(
     tree: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -313,6 +349,7 @@ def test_interrupted_handout_update_can_be_repeated(
     assert not list(mine.rglob("*.new"))
 
 
+@pytest.mark.slow
 def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     tree = tmp_path / "tree"
     assert main(["handout", str(tree), "--part", "3A"]) == 0
@@ -332,12 +369,14 @@ def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytes
     assert "removed" not in said
 
 
+@pytest.mark.slow
 def test_update_keeps_a_lab_3_of_the_course(tmp_path: Path) -> None:
     (tmp_path / "test_3a.py").write_text("# the course's own\n")
     Handout(tests=[tmp_path / "test_3a.py"], harness=False).make(tmp_path / "tree")
     assert Handout("2A").update(tmp_path / "tree")[1:] == ["nothing has changed"]
 
 
+@pytest.mark.slow
 def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     tree, own = tmp_path / "tree", tmp_path / "test_mine.py"
     own.write_text("# mine\n")
@@ -354,6 +393,7 @@ def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest
     assert (tree / "tests/test_mine.py").read_text() == "# changed by the student\n"
 
 
+@pytest.mark.slow
 def test_handout_that_git_has_given_windows_line_ends_is_updated(
     tree: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -371,6 +411,7 @@ def test_handout_that_git_has_given_windows_line_ends_is_updated(
     assert not list(mine.rglob("*.new"))
 
 
+@pytest.mark.slow
 def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(tmp_path: Path) -> None:
     """Earlier releases wrote a digest of the unchanged bytes into the manifest."""
     own, student = tmp_path / "test_own.py", tmp_path / "student"

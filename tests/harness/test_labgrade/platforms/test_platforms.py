@@ -83,6 +83,7 @@ def rows_of(file: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(file.open(encoding="utf-8-sig", newline="")))
 
 
+@pytest.mark.slow
 def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch, except_for=HOSTILE)
     folder, out = tmp_path / "in", tmp_path / "out"
@@ -235,7 +236,8 @@ def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> 
 # -- tests that belong to the course ---------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("mode", ["sim", *(pytest.param(mode, marks=pytest.mark.slow) for mode in ("real", "race"))])
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["sim", "real", "race"])
 def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode: str) -> None:
     (tmp_path / "ann.py").write_text(GOOD)
     (tmp_path / "bob.py").write_text(BAD)
@@ -249,6 +251,7 @@ def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode:
     assert [test[field] for field in ("passed", "trials", "isolated_passed", "isolated_trials")] == [1, 1, 1, 1]
 
 
+@pytest.mark.slow
 def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestMine2A": "2A"})
     fatal = "def TestMine2A(make_config):\n    os.kill(os.getpid(), signal.SIGKILL)\n"
@@ -263,6 +266,7 @@ def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "complaint"),
     [
@@ -281,6 +285,7 @@ def test_custom_test_that_cannot_be_graded_is_rejected(
     assert complaint in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         batch, "collect", lambda grading: {test: part for test, part in collect(grading).items() if "Mine" in test}
@@ -295,6 +300,7 @@ def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyP
     ]
 
 
+@pytest.mark.slow
 def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade.base.policy import Grading
 from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _remarks
 from labgrade.results.pages import write_pages
@@ -17,6 +16,7 @@ from labwatch.picture import page
 from support import browser
 from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
+from support.paths import SOLUTIONS
 
 WORKSHEET = """Identifier,Full name,Username,Email address,Status,Group,Grade,Maximum Grade
 Participant 70,Ada Bos,abos72,ada@x.example,Submitted,Team A,,100.00
@@ -117,7 +117,7 @@ def test_submission_without_a_student_is_named(moodle: SmallCourse) -> None:
 
 def test_members_of_a_team_may_hand_in_the_same_code(course: SmallCourse) -> None:
     for name in ("ada_bos", "ben_eng"):
-        course.write(f"in/{name}.py", (REPOSITORY / "tests/harness/staff/solutions/styles/ticker.py").read_text())
+        course.write(f"in/{name}.py", (SOLUTIONS / "styles/ticker.py").read_text())
     course.grade()
     for group in (8, 7):
         course.write("class.csv", f"Name,Group\nAda Bos,7\nBen Eng,{group}\n")
@@ -198,6 +198,7 @@ def test_log_for_students_omits_folders_of_the_grader(tmp_path: Path) -> None:
     assert (tmp_path / "ann" / failure.log).read_text() == "--- picture ---\npictures/x.html"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 def test_feedback_page_works_alone_and_class_page_on_a_phone(out: Path, tmp_path: Path) -> None:
     alone = (out / "Team_A_5/feedback.html").rename(tmp_path / "alone.html")

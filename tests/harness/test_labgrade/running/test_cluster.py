@@ -93,6 +93,7 @@ def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     assert (test["passed"], test["isolated_passed"], test["score"]) == (1, 2, 10)
 
 
+@pytest.mark.slow
 def test_missing_dask_is_reported_with_the_command_of_the_manual(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

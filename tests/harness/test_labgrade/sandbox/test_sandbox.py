@@ -395,7 +395,7 @@ def test_sandbox_cannot_write_to_other_folders(confined: SandboxedLab) -> None:
     assert len(lines) == 4 * len(folders)
     assert not [line for line in lines if line.startswith("DONE")]
     assert not [f for f in folders if (f / "evil").exists() or (f / "evil.d").exists() or (f / "gone.py").exists()]
-    assert confined.run(WRITABLE, "/", "/etc", "/usr", sys.prefix, HOME) == "[]\n"
+    assert confined.run(WRITABLE, "/", "/etc", "/usr", sys.prefix, HOME / "labrun") == "[]\n"
 
 
 def test_folders_are_write_protected_without_landlock(root: Path) -> None:
@@ -629,6 +629,7 @@ def test_kill_ends_all_child_processes(box: SandboxedLab) -> None:
         assert ended(ours)
 
 
+@pytest.mark.slow_except("bwrap")
 def test_sandbox_ends_when_its_parent_is_killed(box: SandboxedLab) -> None:
     with a_pipe() as (ours, theirs):
         end = theirs.fileno()

@@ -256,6 +256,7 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
     assert rows == ["1", "2", "3", "4"]
 
 
+@pytest.mark.slow
 def test_closed_output_pipe_causes_no_traceback(first_release: Path) -> None:
     command = [sys.executable, "-m", "labgrade", "status", str(first_release)]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)

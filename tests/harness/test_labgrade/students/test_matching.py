@@ -16,10 +16,10 @@ from support.course.small_course import course as course
 
 POINTS = ", ".join(f"{test} = {points}" for test, points in TESTS.items())
 POLICY = f'[tool.labgrade]\nmode = "sim"\ntrials = 1\nlate_penalty = {PENALTY}\npoints = {{{POINTS}}}\n'
-QUICK, ALL = 16, 80  # seeds
 
 
-@pytest.mark.parametrize("seed", [pytest.param(k, marks=[pytest.mark.slow] * (k >= QUICK)) for k in range(ALL)])
+@pytest.mark.slow_except("9", "12", "2")
+@pytest.mark.parametrize("seed", range(80))
 def test_each_student_gets_the_right_score_or_a_question(
     course: SmallCourse, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

@@ -10,8 +10,7 @@ from conftest import REPOSITORY
 from labgrade.base.syllabus import Syllabus
 from labgrade.submissions.similar_submissions import REFERENCE, alike, outline
 from labgrade.submissions.submission import look
-
-STYLES = REPOSITORY / "tests/harness/staff/solutions/styles"
+from support.paths import STYLES
 
 
 def disguised(code: str) -> str:

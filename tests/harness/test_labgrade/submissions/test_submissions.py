@@ -808,6 +808,7 @@ def test_safe_name_and_shown_accept_any_text(text: str) -> None:
     one_line(text).encode()
 
 
+@pytest.mark.slow
 @settings(deadline=None, derandomize=True)
 @given(st.lists(st.binary(min_size=1, max_size=20).filter(lambda b: not set(b) & {0, 47}), max_size=8, unique=True))
 def test_paths_of_any_bytes_get_unique_names(names: list[bytes]) -> None:

@@ -194,6 +194,7 @@ def run(lab, tests, *options):
     return lab.run_as_given("--seed=1", "-Werror", *options)
 
 
+@pytest.mark.slow_except("real")
 @pytest.mark.parametrize("how", ways("", "--sim", "--race", "--isolate", "--sim --isolate", "--race --isolate"))
 def test_each_way_of_running_has_the_same_servers_clients_and_groups(lab, how):
     run(lab, PASSING, *how).assert_outcomes(passed=5)
@@ -204,6 +205,7 @@ def test_only_the_own_thread_of_a_test_has_a_limit_for_calls(lab, how):
     run(lab, WAITS_LONG, *how).assert_outcomes(passed=1)
 
 
+@pytest.mark.slow_except("real")
 @pytest.mark.parametrize("how", ways("", "--sim", "--sim --isolate", "--isolate"))
 def test_call_that_never_returns_fails_with_its_threads_or_its_cause(lab, how):
     result = run(lab, FAILING if how else SHORT_PATIENCE + FAILING, *how)
@@ -217,6 +219,7 @@ def test_call_that_never_returns_fails_with_its_threads_or_its_cause(lab, how):
     )
 
 
+@pytest.mark.slow
 @needs_fork
 def test_isolated_server_gets_only_plain_values(lab):
     test = "def test_object(make_config):\n    with make_config(1) as cfg:\n        cfg.servers[0].learn(ends=object())"

@@ -13,6 +13,8 @@ import pytest
 from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import copy_frames
 
+pytestmark = pytest.mark.platform
+
 
 def test_copy_keeps_the_stack_and_the_locals_after_the_thread_has_gone_on() -> None:
     arrived, done = threading.Event(), threading.Event()

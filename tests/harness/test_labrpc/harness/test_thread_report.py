@@ -18,6 +18,8 @@ from labrun.trials.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
 
+pytestmark = pytest.mark.platform
+
 PROGRAM = """import threading
 class Server:
     __slots__ = ("me", "mu", "other", "cond", "rlock", "never", "both")

@@ -54,6 +54,7 @@ def contents(tree: Path) -> dict[str, bytes]:
 # --- handouts ---
 
 
+@pytest.mark.slow
 def test_update_adds_lab_4_to_a_handout_that_had_nothing_of_it(tmp_path: Path) -> None:
     mine, new = tmp_path / "mine", tmp_path / "new"
     Handout("3B", harness=False).make(mine)
@@ -81,6 +82,7 @@ def test_skeleton_of_the_controller_fails_in_its_handout(tmp_path: Path) -> None
     assert lab_version() in run_python(tmp_path, "-c", "import labrun.version as v; print(v.lab_version())")
 
 
+@pytest.mark.slow
 def test_own_lab_4_stays_in_an_updated_handout(tmp_path: Path) -> None:
     tree = tmp_path / "tree"
     Handout(tests=[folder(tmp_path, {"test_4a.py": OWN_LAB_4}) / "test_4a.py"], harness=False).make(tree)
@@ -92,6 +94,7 @@ def test_own_lab_4_stays_in_an_updated_handout(tmp_path: Path) -> None:
 # --- optional tests ---
 
 
+@pytest.mark.slow
 def test_only_challenges_with_points_are_graded(tmp_path: Path) -> None:
     grading = Grading(parts="4B", points={"TestChallenge1Delete": 5})
     tests = collect(grading)

@@ -8,6 +8,7 @@ import pytest
 from conftest import REPOSITORY
 from labrun.catalog.own import LabError, own_lab_in
 from labrun.record import from_line
+from support.changes import changed
 from support.course.own_lab_example import FILES, PAGE, write_example
 
 COMMANDS = [line.partition("#")[0].strip() for line in PAGE.splitlines() if line.startswith("pytest")]
@@ -20,11 +21,6 @@ def folder(lab):
     return lab.pytester.path
 
 
-def change(lab, old, new):
-    assert old in FILES["backup.py"]
-    (lab.pytester.path / "mine.py").write_text(FILES["backup.py"].replace(old, new))
-
-
 def run(lab, *args):
     """Run pytest in the folder, and check that its output says nothing about Raft."""
     result = lab.run_as_given(*args, "--no-header")
@@ -35,15 +31,15 @@ def run(lab, *args):
     return result
 
 
-@pytest.mark.parametrize(
-    "command", [pytest.param(c, marks=[pytest.mark.slow] if "--check" in c else []) for c in COMMANDS]
-)
+@pytest.mark.slow_except("pytest")
+@pytest.mark.parametrize("command", COMMANDS)
 def test_example_passes_with_each_command_of_the_page(lab, folder, command):
     result = run(lab, *shlex.split(command)[1:])
     assert result.ret == 0
     assert "warning" not in result.stdout.str()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--sim --isolate", "--sim --columns --picture", "--race"])
 def test_mistake_of_the_page_fails(lab, folder, how):
     result = run(lab, "--solution", "hasty.py", "--seed=1", *how.split())
@@ -56,7 +52,13 @@ def test_skeleton_fails(lab, folder):
 
 
 def test_race_is_found(lab, folder):
-    change(lab, "        with self.lock:\n            if args", "        if True:\n            if args")
+    lab.solution(
+        changed(
+            FILES["backup.py"],
+            {"        with self.lock:\n            if args": "        if True:\n            if args"},
+        ),
+        "mine.py",
+    )
     (folder / "test_backup.py").write_text(
         "import threading\n"
         "def test_two_writers(make_config):\n"
@@ -69,21 +71,31 @@ def test_race_is_found(lab, folder):
     )
 
 
+@pytest.mark.slow_except("--sim")
 @pytest.mark.parametrize("how", ["--sim", "--sim --isolate"])
 def test_deadlock_is_explained_with_its_line(lab, folder, how):
-    change(lab, "    def keep(self, args):\n", "    def keep(self, args):\n        self.read()\n")
+    lab.solution(
+        changed(
+            FILES["backup.py"], {"    def keep(self, args):\n": "    def keep(self, args):\n        self.read()\n"}
+        ),
+        "mine.py",
+    )
     result = run(lab, "--solution=mine.py", "-k", "crash", *how.split())
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*mine.py:27*"])
 
 
+@pytest.mark.slow
 def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
-    change(lab, "if args.Version > self.version", "if args.Version > self.vresion")
+    lab.solution(
+        changed(FILES["backup.py"], {"if args.Version > self.version": "if args.Version > self.vresion"}), "mine.py"
+    )
     run(lab, "--solution=mine.py", "-k", "crash", "--sim", "--isolate", "--report=report").assert_outcomes(failed=1)
     (cause,) = from_line((folder / "report/records.jsonl").read_bytes()).causes
     assert re.fullmatch(r"the exception was raised in Store, .*mine\.py:40", cause)
 
 
+@pytest.mark.slow
 def test_columns_show_the_delay_of_a_reply(lab, folder):
     result = run(lab, "-k", "lost", "--sim", "--seed=1", "--columns", "--watch=value")
     assert re.search(r"\d+ ms late", " ".join(re.findall(r"\w+", result.stdout.str())))

@@ -167,6 +167,7 @@ def test_no_core_is_idle() -> None:
     assert set(busy[: 4 * 118]) == {2}
 
 
+@pytest.mark.slow
 def test_checks_share_the_remaining_time_by_their_weights_and_tests_share_it_equally() -> None:
     machine = Machine(lambda check, test, seed: {"elapsed": 2} if "Z" in test else {})
     machine.check(1000)
@@ -563,6 +564,7 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
     )
 
 
+@pytest.mark.slow
 def test_rare_wrong_step_is_kept_and_is_looked_for_again_after_a_change() -> None:
     first = Machine(lambda *trial: {"findings": (VOTE,)} if trial == ("steps", "TestY2B", 2) else {})
     assert first.check().has_mistake

@@ -22,8 +22,9 @@ from labrun.check.jobs import Job, RunningJob
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
 from labrun.trial_id import Key
+from support.changes import INHERITED, changed
+from support.paths import BROKEN
 
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
 CHECK = "--check=900", "-n2"
 
@@ -65,6 +66,7 @@ def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> No
     result.stdout.fnmatch_lines(["2A * 1 (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "message"),
     [
@@ -259,6 +261,6 @@ def test_wrong_command_line_is_refused(lab: Lab, options: str, message: str) -> 
 
 @pytest.mark.parametrize("is_own", [True, False])
 def test_passing_run_of_an_own_raft_mentions_check(lab: Lab, is_own: bool) -> None:
-    own = ["--raft", lab.variant("    pass", "mine.py").name] * is_own
+    own = ["--raft", lab.solution(changed(INHERITED, methods="    pass"), "mine.py").name] * is_own
     said = [line for line in lab.run_quick("-m", "2A", "--sim", *own).outlines if "--check" in line]
     assert said == ["Am I done? Run: pytest -m 2A --raft mine.py --check"] * is_own

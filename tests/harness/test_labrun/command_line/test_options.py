@@ -19,6 +19,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.solution import load, locate
 from labrun.trial_id import TrialId
+from support.changes import INHERITED, changed
 from support.fork_server import run_module
 from support.sample_tests import FAILS_AT_TIMES, FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
 
@@ -35,6 +36,7 @@ def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Con
 # --- what is printed ---
 
 
+@pytest.mark.slow_except("plain")
 @pytest.mark.parametrize("args", [[], ["-n", "1"], ["-q"], ["-s"]], ids=["plain", "xdist", "quiet", "uncaptured"])
 def test_single_trial_prints_the_labs_lines(lab: Lab, args: list[str]) -> None:
     result = lab.run_quick(*args)
@@ -49,10 +51,12 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
     lab.run_quick("-v").stdout.fnmatch_lines(["*test_quick.py::TestQuick2A*", "*PASSED*"])
 
 
+@pytest.mark.slow
 def test_trials_option_prints_a_table_and_groups_failures(lab: Lab) -> None:
     check_table_of_trials(lab)
 
 
+@pytest.mark.platform
 def test_quiet_run_prints_the_repeat_command(lab: Lab) -> None:
     result = lab.run_quick("-q", source=FAILS_WITH_SEED)
     result.stdout.re_match_lines([r"pytest -m 2A -k TestDraws2A --seed \d+$"])
@@ -61,6 +65,7 @@ def test_quiet_run_prints_the_repeat_command(lab: Lab) -> None:
 # --- --seed ---
 
 
+@pytest.mark.slow
 def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     def drawn(*args: str) -> str:
         found = re.search(r"drew \S+ and \S+", lab.run_quick(*args, source=FAILS_WITH_SEED).stdout.str())
@@ -70,6 +75,7 @@ def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7")
 
 
+@pytest.mark.slow
 def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     refused = lab.run_quick("--seed", "last")
     assert refused.ret == pytest.ExitCode.USAGE_ERROR
@@ -79,6 +85,7 @@ def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     assert seed_of(lab.run_quick()) != seed_of(first)
 
 
+@pytest.mark.slow
 def test_seed_failed_repeats_the_failed_trials(lab: Lab) -> None:
     run = lab.run_quick("--trials", "7", "--seed", "5", source=FAILS_AT_TIMES)
     run.assert_outcomes(passed=12, failed=2)  # 6 and 9 divide by three
@@ -190,9 +197,10 @@ RAISES = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolate", [[], pytest.param(["--isolate"], marks=needs_fork)], ids=["", "isolated"])
 def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str]) -> None:
-    lab.variant(RAISES.replace("GetState(self)", "RequestVote(self, args, reply)"))
+    lab.solution(changed(INHERITED, methods=RAISES.replace("GetState(self)", "RequestVote(self, args, reply)")))
     source = re.sub("cfg.fail.*", "cfg.checkOneLeader()", TERM_TEST.replace("make_config(1)", "make_config(3)"))
     result = lab.run_quick("--sim", "--raft=raft.py", *isolate, source=source)
     result.assert_outcomes(failed=2)
@@ -202,8 +210,9 @@ def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str])
     assert output.count("FAILED test_quick.py::") == 2
 
 
+@pytest.mark.slow
 def test_frames_of_the_standard_library_are_hidden(lab: Lab) -> None:
-    lab.variant(RAISES.replace("[][self.me]", "__import__('random').choice([])"))
+    lab.solution(changed(INHERITED, methods=RAISES.replace("[][self.me]", "__import__('random').choice([])")))
     output = lab.run_quick("--sim", "--raft=raft.py", source=TERM_TEST).stdout.str()
     assert "return __import__('random').choice([])" in output
     assert "random.py" not in output
@@ -244,6 +253,8 @@ def pytest_runtest_logreport(report):
     assert "the seed is 7\n" in output
 
 
+@pytest.mark.slow
+@pytest.mark.platform
 def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
     lab.solution("5", ".pytest_cache/v/lab/seed")
     kills = "import os\n" + QUICK_TEST.replace("cfg.begin(", "os.kill(os.getpid(), 9)\n        cfg.begin(")
@@ -258,12 +269,14 @@ def test_hunt_option_can_be_followed_by_a_path(lab: Lab, words: list[str]) -> No
     result.stdout.re_match_lines([r".*items\.py::TestHunt2A"])
 
 
+@pytest.mark.slow
 def test_invalid_ini_value_is_rejected(lab: Lab) -> None:
     result = lab.run_quick(ini="trials = none")
     assert result.ret == pytest.ExitCode.INTERRUPTED  # the ini file is read when a lab test is collected
     result.stdout.fnmatch_lines(["*trials takes a whole number of at least 1, not 'none'*"])
 
 
+@pytest.mark.slow
 def test_command_line_overrides_ini_settings(lab: Lab) -> None:
     result = lab.run_quick(ini="trials = 2")
     result.assert_outcomes(passed=4)
@@ -282,6 +295,7 @@ def test_command_line_overrides_ini_settings(lab: Lab) -> None:
         ("test_quick.py", "pytest test_quick.py -m 2A -k TestDraws2A --seed 7"),
     ],
 )
+@pytest.mark.platform
 def test_repeat_command_contains_all_relevant_options(configure: Configure, args: str, command: str) -> None:
     config = configure("--seed=5", *args.split())
     trial = TrialId(
@@ -378,6 +392,7 @@ def terms(lab: Lab, what: str, *how: str) -> list[str]:
     return re.findall(r"^    the term is (\d+)", output, re.MULTILINE)
 
 
+@pytest.mark.platform
 def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     make = "def Make(*args): return R()\n"
     lab.solution(STATE.format(name="R", term=11) + make, "anything.py")
@@ -401,6 +416,7 @@ def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     assert not list(lab.pytester.path.rglob("pkg/__pycache__"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", ISOLATE])
 def test_solution_can_import_modules_as_in_the_handout(lab: Lab, how: str) -> None:
     """A solution may import `raft.x`, `.x` and modules beside the folder `raft`. All names of `x` give one module."""
@@ -426,6 +442,7 @@ def test_solution_can_import_modules_as_in_the_handout(lab: Lab, how: str) -> No
     assert terms(lab, "handed_in", how) == ["321", "321"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--trials=1", "--sim"])
 def test_solution_can_configure_logging(lab: Lab, how: str) -> None:
     body = """
@@ -434,8 +451,10 @@ def test_solution_can_configure_logging(lab: Lab, how: str) -> None:
         return super().GetState()
 """
     to_terminal = "import logging\nlogging.basicConfig(level='INFO')\nlog = logging.getLogger('mine')"
-    lab.variant(body, "terminal.py", to_terminal)
-    lab.variant(body, "file.py", to_terminal.replace("level", "filename='raft.log', level"))
+    lab.solution(changed(INHERITED, methods=body, top=to_terminal), "terminal.py")
+    lab.solution(
+        changed(INHERITED, methods=body, top=to_terminal.replace("level", "filename='raft.log', level")), "file.py"
+    )
     shown = lab.run_quick(how, "-s", "--raft=terminal.py")
     assert shown.stderr.str().count("INFO:mine:asked server 0") == 1  # only the first test calls GetState
     lab.run_quick(how, "--raft=file.py").assert_outcomes(passed=2)
@@ -473,6 +492,7 @@ CLASS = "@dataclass\n            class Hello:\n                Term: int = "
 REFUSED = "*PytestWarning: graders will refuse this solution: *define message classes at the top of a module*"
 
 
+@pytest.mark.slow_except("accepted")
 @pytest.mark.parametrize(
     ("how", "statement", "refused"),
     [
@@ -484,16 +504,19 @@ REFUSED = "*PytestWarning: graders will refuse this solution: *define message cl
     ids=["default", "make_dataclass", "real", "accepted"],
 )
 def test_message_class_refused_in_grading_gives_a_warning(lab: Lab, how: str, statement: str, refused: bool) -> None:
-    lab.variant(SAYS_HELLO.format(statement), top="from dataclasses import make_dataclass")
+    lab.solution(changed(INHERITED, methods=SAYS_HELLO.format(statement), top="from dataclasses import make_dataclass"))
     result = lab.run("-m", "2A", "-k", "not Many" if how == "--sim" else "Initial", "--raft", "raft.py", how)
     result.assert_outcomes(passed=2 if how == "--sim" else 1, warnings=int(refused))
     if refused:
         result.stdout.fnmatch_lines([REFUSED])
 
 
+@pytest.mark.slow
 @needs_fork
 def test_program_started_at_import_gets_the_verdict_of_a_grading(lab: Lab) -> None:
-    lab.variant("    pass\n", top="import subprocess\nsubprocess.run([sys.executable, '-c', ''])")
+    lab.solution(
+        changed(INHERITED, methods="    pass\n", top="import subprocess\nsubprocess.run([sys.executable, '-c', ''])")
+    )
     for how, passed in (("--sim", 0), ("--trials=1", 1)):
         for where in ("--isolate", "-v"):
             run = lab.run_quick("--raft", "raft.py", how, where, "-k", "Other")
@@ -589,6 +612,7 @@ Make = Raft
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--trials=1"], ids=["virtual", "real"])
 def test_q_at_a_breakpoint_in_an_rpc_handler_quits_the_run(lab: Lab, how: str) -> None:
     (lab.pytester.path / "raft.py").write_text(STOPS_IN_A_HANDLER)
@@ -604,6 +628,7 @@ def test_q_at_a_breakpoint_in_an_rpc_handler_quits_the_run(lab: Lab, how: str) -
         assert result.stdout.count("(Pdb)") == 1, "other handlers have asked, too"
 
 
+@pytest.mark.slow_except("real")
 @pytest.mark.parametrize("how", ["--sim", "--trials=1", ISOLATE], ids=["virtual", "real", "isolated"])
 def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
@@ -614,6 +639,7 @@ def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.M
     assert sorted(path.name for path in (lab.pytester.path / "mine").iterdir()) == ["helper.py", "raft.py"]
 
 
+@pytest.mark.slow
 def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
     assert "TestBasic3A" not in collected()
     assert "TestBasic3A" in collected("-m", "3A")
@@ -622,6 +648,7 @@ def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
     assert "TestBasic3A" in collected(f"--service={REPOSITORY}/kvraft")
 
 
+@pytest.mark.slow
 def test_lab_4_runs_only_if_selected(lab: Lab) -> None:
     assert not {"TestMulti", "TestJoinLeave"} & collected()
     assert collected("-m", "4A") == {"TestBasic", "TestMulti", "TestMinimalAgain"}
@@ -646,12 +673,14 @@ def test_long_2A(make_config):
 """
 
 
+@pytest.mark.slow
 def test_time_limit_of_the_project_does_not_end_a_test_in_virtual_time(lab: Lab) -> None:
     """A busy machine would fail such tests. A limit in the command counts."""
     lab.run_quick("--sim", source=LONG_TEST, ini="timeout = 0.1\n").assert_outcomes(passed=1)
     lab.run_quick("--sim", "--timeout=0.1", source=LONG_TEST).assert_outcomes(failed=1)
 
 
+@pytest.mark.slow_except("--sim")
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", ISOLATE])
 def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result = lab.run_quick(how, source=METHOD)

@@ -14,6 +14,8 @@ from conftest import REPOSITORY
 from labrun import PACKAGES, TESTS
 from labrun.command_line import shell
 
+pytestmark = pytest.mark.platform
+
 WORDS = [
     *(
         "2D",

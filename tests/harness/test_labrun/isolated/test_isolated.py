@@ -605,9 +605,9 @@ def test_last_line_before_failed_import_is_shown(servers: Servers, capsys: pytes
 
 
 def test_hanging_getstate_is_reported_with_server_and_line(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_proxy, "PATIENCE", 1)
+    monkeypatch.setattr(server_proxy, "PATIENCE", 3)
     with (
-        pytest.raises(LabFailure, match=r"(?s)GetState has not returned for 1 s: .* in Raft.GetState, .*raft.py:\d+"),
+        pytest.raises(LabFailure, match=r"(?s)GetState has not returned for 3 s: .* in Raft.GetState, .*raft.py:\d+"),
         servers.cluster(2, "def GetState(self): time.sleep(100 * self.me); return 0, False") as cfg,
     ):
         cfg.checkTerms()
@@ -615,9 +615,9 @@ def test_hanging_getstate_is_reported_with_server_and_line(servers: Servers, mon
 
 
 def test_hanging_kill_fails(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_proxy, "PATIENCE", 1)
+    monkeypatch.setattr(server_proxy, "PATIENCE", 3)
     with (
-        pytest.raises(LabFailure, match=r"(?s)Kill has not returned for 1 s: .* in Raft.Kill, "),
+        pytest.raises(LabFailure, match=r"(?s)Kill has not returned for 3 s: .* in Raft.Kill, "),
         servers.cluster(1, "def Kill(self): time.sleep(100)"),
     ):
         pass
@@ -828,6 +828,7 @@ def test_server_process_that_ignores_signals_is_killed(servers: Servers, tmp_pat
             os.kill(int((tmp_path / f"pid{i}").read_text()), 0)
 
 
+@pytest.mark.slow_except("SIGSTOP")
 @pytest.mark.parametrize("blow", ["SIGKILL", "SIGSTOP"])
 def test_killed_or_stopped_fork_server_is_replaced(
     servers: Servers, monkeypatch: pytest.MonkeyPatch, blow: str
@@ -1021,6 +1022,7 @@ def test_state_that_servers_share_is_found(tmp_path: Path, what: str) -> None:
     assert re.match(rf"raft.py:\d+: {what}", line)
 
 
+@pytest.mark.slow
 def test_isolated_failure_shows_shared_state_and_repeat_command(lab: Lab) -> None:
     what = next(iter(SHARING))
     write_sharing_raft(lab.pytester.path, what)

@@ -33,7 +33,8 @@ def TestInterrupted2A(make_config):
 OTHER_WAYS = ["--race", "--sim-check", "--isolate", "--isolate --sim", "--sim -n1"]
 
 
-@pytest.mark.parametrize("how", ["", "--sim", *(pytest.param(how, marks=pytest.mark.slow) for how in OTHER_WAYS)])
+@pytest.mark.slow_except("")
+@pytest.mark.parametrize("how", ["", "--sim", *OTHER_WAYS])
 def test_ctrl_c_leaves_picture_and_columns(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
     monkeypatch.setenv("BROWSER", "true")
@@ -53,6 +54,7 @@ def test_ctrl_c_leaves_picture_and_columns(lab: Lab, monkeypatch: pytest.MonkeyP
     assert Path(picture).read_text().startswith("<!DOCTYPE html>")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("columns", [True, False])
 def test_ctrl_c_during_trials_shows_columns_only_if_asked(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, columns: bool

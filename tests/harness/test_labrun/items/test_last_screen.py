@@ -14,6 +14,7 @@ from conftest import Lab, needs_fork
 from labrun.items.last_screen import count_rows, fit_failure
 from labrun.items.wrapping import wrap
 from labrun.record import Record
+from support.changes import INHERITED, changed
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 FAILING_TESTS = f"""
@@ -48,6 +49,7 @@ def failure(**fields: object) -> Record:
     return Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="failed").changed(**fields)
 
 
+@pytest.mark.slow_except("-x -q")
 @pytest.mark.parametrize(
     "options",
     [
@@ -55,7 +57,7 @@ def failure(**fields: object) -> Record:
         ["-x", "-q"],
         ["--picture"],
         ["--trials", "3"],
-        pytest.param(["--trials", "3", "-n", "2"], marks=pytest.mark.slow),
+        ["--trials", "3", "-n", "2"],
     ],
     ids=" ".join,
 )
@@ -68,18 +70,21 @@ def test_last_screen_has_the_first_failure(lab: Lab, options: list[str], monkeyp
     assert "second" not in end
 
 
+@pytest.mark.slow
 def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
-    raft = lab.variant("    def GetState(self):\n        return 1, True")
+    raft = lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return 1, True"))
     screen = visible(lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", raft.name).outlines)
     assert re.search(r"first failure, TestHunt2A =+\n\w.*\npytest -m 2A --hunt \d+x --raft raft.py", screen, re.DOTALL)
     assert "shrunk from" not in screen.partition("first failure")[2]
 
 
+@pytest.mark.slow
 def test_no_last_screen_after_a_pass_or_without_tracebacks(lab: Lab) -> None:
     assert "first failure" not in lab.run_quick("--sim").stdout.str()
     assert "first failure" not in lab.run_quick("--sim", "--tb=no", source=FAILING_TESTS).stdout.str()
 
 
+@pytest.mark.slow
 @needs_fork
 def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     options = ["--sim", "--seed", "5", "-k", "First", "--color=no", "--junitxml=junit.xml"]
@@ -131,8 +136,11 @@ def test_message_with_line_breaks_keeps_both_values() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_facts_stand_directly_below_the_message(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
+    )
     result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
     message, fact, *rest = visible(result.outlines).partition("first failure, TestInitialElection2A")[2].split("\n")[1:]
     assert message.startswith("IndexError: list index out of range")

@@ -46,6 +46,7 @@ def write(lab: Lab, top: str = "", init: str = "pass", ask: str = "pass") -> Non
     lab.solution(SOLUTION.format(top=top, init=init, ask=ask))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("code", "refused"), CLASSES.values(), ids=CLASSES)
 def test_warning_of_a_class_agrees_with_isolated_servers(lab: Lab, code: dict[str, str], refused: bool) -> None:
     write(lab, **code)

@@ -11,6 +11,7 @@ from conftest import Lab
 from labrun.mistakes import by_mistake
 from labrun.record import Record
 from labrun.trials_table import repeat_lines
+from support.changes import INHERITED, changed
 
 NEVER_APPLIES = "    def applier(self):\n        pass"
 TESTS = """
@@ -75,11 +76,10 @@ def test_trials_without_a_diagnosis_join_those_of_their_kind() -> None:
     ]
 
 
-@pytest.mark.parametrize(
-    "options", [[], ["--trials=2"], pytest.param(["--trials=2", "-n2"], marks=pytest.mark.slow)], ids=" ".join
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[], ["--trials=2"], ["--trials=2", "-n2"]], ids=" ".join)
 def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list[str]) -> None:
-    raft = lab.variant(NEVER_APPLIES)
+    raft = lab.solution(changed(INHERITED, methods=NEVER_APPLIES))
     files = "--report=out", "--junitxml=junit.xml"
     result = lab.run_quick("--sim", "--seed=1", f"--raft={raft}", *files, *options, source=TESTS)
     titles = [line.strip("_ ").partition("[")[0] for line in result.outlines if line.startswith("___")]
@@ -91,7 +91,8 @@ def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list
     assert "-k TestOther2B" in Path("junit.xml").read_text()
 
 
+@pytest.mark.slow
 def test_watched_fields_are_shown_for_each_failure(lab: Lab) -> None:
-    raft = lab.variant(NEVER_APPLIES)
+    raft = lab.solution(changed(INHERITED, methods=NEVER_APPLIES))
     result = lab.run_quick("--sim", f"--raft={raft}", "--watch=commitIndex", "-k", "One or Other", source=TESTS)
     assert result.stdout.str().count("- watched fields -") == 2

@@ -7,12 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import Lab
 from labrun.record import from_line
 from support.fork_server import run_module
+from support.paths import SOLUTIONS
 from support.pictures import page_data
 
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken/needs_all_votes.py"
+BROKEN = SOLUTIONS / "broken/needs_all_votes.py"
 FAILS = ("-m", "2A", "-k", "Initial or ReElect", "--seed", "1", "--raft", BROKEN)  # only the second test fails
 PASSES = ("-m", "2A", "-k", "Initial or ReElect", "--seed", "1")
 
@@ -41,6 +42,7 @@ def browser(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     return notes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [["--sim"], ["--sim", "-n", "1"]], ids=" ".join)
 def test_picture_of_failed_test_is_opened_and_its_path_printed(lab: Lab, browser: Path, how: list[str]) -> None:
     result = lab.run(*FAILS, *how, "--picture")
@@ -51,6 +53,7 @@ def test_picture_of_failed_test_is_opened_and_its_path_printed(lab: Lab, browser
     result.stdout.fnmatch_lines(["*- picture -*", str(picture), "*- repeat with -*", f"picture: {picture}"])
 
 
+@pytest.mark.slow
 def test_picture_of_first_test_is_opened_if_all_pass(lab: Lab, browser: Path) -> None:
     result = lab.run(*PASSES, "--sim", "--picture", "-p", "no:cacheprovider")
     (opened,) = browser.read_text().splitlines()
@@ -60,6 +63,7 @@ def test_picture_of_first_test_is_opened_if_all_pass(lab: Lab, browser: Path) ->
     assert result.ret == 0
 
 
+@pytest.mark.slow_except("--trials 2")
 @pytest.mark.parametrize("how", [["--trials", "2"], ["--picture"]], ids=" ".join)
 def test_pycharm_shows_trials_and_picture(lab: Lab, browser: Path, how: list[str]) -> None:
     result = lab.run(*PASSES, "--sim", *how, "--no-header", "--no-summary", "-q")
@@ -67,6 +71,7 @@ def test_pycharm_shows_trials_and_picture(lab: Lab, browser: Path, how: list[str
     assert sum(expected in line for line in result.outlines) == 1
 
 
+@pytest.mark.slow
 def test_path_of_picture_is_printed_without_a_display(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"):
         monkeypatch.delenv(name, raising=False)
@@ -82,7 +87,8 @@ def test_no_picture_is_made_without_servers(lab: Lab, browser: Path) -> None:
     assert not browser.exists()
 
 
-@pytest.mark.parametrize("how", [["--sim"], pytest.param(["--isolate"], marks=pytest.mark.slow)], ids=" ".join)
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [["--sim"], ["--isolate"]], ids=" ".join)
 def test_report_contains_pictures_of_failures(lab: Lab, how: list[str]) -> None:
     result = lab.run(*FAILS, *how, "--report", "out")
     records = {
@@ -96,11 +102,13 @@ def test_report_contains_pictures_of_failures(lab: Lab, how: list[str]) -> None:
     result.stdout.fnmatch_lines([str(picture)])
 
 
+@pytest.mark.slow
 def test_report_limits_pictures_of_equal_failures(lab: Lab) -> None:
     lab.run(*FAILS, "--sim", "--trials", "5", "--report", "out")
     assert len(list((lab.pytester.path / "out/pictures").iterdir())) == 3
 
 
+@pytest.mark.slow
 def test_run_continues_if_the_picture_cannot_be_written(lab: Lab) -> None:
     (lab.pytester.path / "out").mkdir()
     (lab.pytester.path / "out/pictures").write_text("in the way")

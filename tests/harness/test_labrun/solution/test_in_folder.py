@@ -11,6 +11,8 @@ from labrun.solution.in_folder import Folder
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
 
+pytestmark = pytest.mark.platform
+
 MAKE = "def Make(*args): return 1\n"
 
 

@@ -49,6 +49,7 @@ def test_service_of_lab_3_is_found_among_the_pieces_of_lab_4(tmp_path: Path) -> 
     assert find_piece(SERVICE, LAB_3, tmp_path) == Path("c")
 
 
+@pytest.mark.slow
 def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path) -> None:
     Handout("4B", harness=False).make(tmp_path)
     assert find_piece(SHARDED_SERVICE, SHARDED_LAB, tmp_path) == Path("shardkv")
@@ -88,9 +89,8 @@ def test_option_with_the_folder_of_another_piece_names_the_right_option(tmp_path
         find("mine", tmp_path, SHARDED_SERVICE)
 
 
-@pytest.mark.parametrize(
-    "how", ["--sim", *(pytest.param(how, marks=pytest.mark.slow) for how in ("--trials=1", "--isolate --sim"))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["--sim", "--trials=1", "--isolate --sim"])
 def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str) -> None:
     folder(lab.pytester.path / "mine", with_package_imports(all_pieces("a", "b"), "a", "b"))
     result = lab.run_quick("--shardkv=mine", *how.split(), source=ONE_JOIN)
@@ -98,6 +98,7 @@ def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str
     result.stdout.fnmatch_lines(["lab: --raft mine *"])
 
 
+@pytest.mark.slow_except("--trials=1")
 @pytest.mark.parametrize("how", ["--sim", "--trials=1"])
 def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
     folder(lab.pytester.path, piece("shardkv", "mine", client="\nfrom kvraft.common import OK\n"))
@@ -105,6 +106,7 @@ def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
     result.stdout.fnmatch_lines(["*client.py imports kvraft.common, but a sharded service runs without kvraft: copy *"])
 
 
+@pytest.mark.slow
 def test_pytest_compares_only_the_own_pieces(lab: Lab) -> None:
     folder(lab.pytester.path / "mine", {**piece("shardctrler", "a"), **piece("shardkv", "b", client=BAD_CLERK)})
     result = lab.run_quick("--shardkv=mine", "--sim", "--seed=3", "--which-half", source=ONE_JOIN)

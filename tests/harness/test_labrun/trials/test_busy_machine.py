@@ -21,6 +21,8 @@ from labwatch import Journal
 from raft.config import LabFailure
 from support.solutions import solutions
 
+pytestmark = pytest.mark.platform
+
 NO_LEADER = LabFailure("expected one leader, got none")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 

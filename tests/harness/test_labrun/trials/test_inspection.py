@@ -14,6 +14,7 @@ from labrun.catalog import LABS
 from labrun.catalog.record import Lab as LabRecord
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
+from support.changes import INHERITED, changed
 from support.virtual_trials import trial_of
 
 FORGETS_VOTE = """
@@ -39,8 +40,9 @@ def wrong_step_in(raft: Path) -> str:
     return f"wrong step at {raft.name}:{number}: *"
 
 
+@pytest.mark.slow
 def test_wrong_step_of_several_trials_is_listed_once_and_fails_none(lab: Lab) -> None:
-    raft = lab.variant(FORGETS_VOTE, "mine.py")
+    raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     result = lab.run(*ELECTION, "--raft=mine.py", "--inspect", "--trials=2", "--report=out")
     result.assert_outcomes(passed=2)
     result.stdout.fnmatch_lines([wrong_step_in(raft), "*votedFor: ? -> None*", "  repeat with: *--inspect --seed 1"])
@@ -49,12 +51,14 @@ def test_wrong_step_of_several_trials_is_listed_once_and_fails_none(lab: Lab) ->
         assert ([finding["certainty"] for finding in trial["findings"]], trial["warnings"]) == (["proved"], [])
 
 
+@pytest.mark.slow
 def test_correct_raft_has_no_finding(lab: Lab) -> None:
     result = lab.run(*ELECTION, "--inspect")
     assert "no wrong step and no warning" in result.outlines
     assert "not checked" not in result.stdout.str()
 
 
+@pytest.mark.slow_except("time.sleep(0.01)-False")
 @pytest.mark.parametrize(
     ("wait", "is_named"),
     [("time.sleep(0.001)", True), ("threading.Event().wait(0.001)", True), ("time.sleep(0.01)", False)],
@@ -62,7 +66,7 @@ def test_correct_raft_has_no_finding(lab: Lab) -> None:
 def test_loop_that_polls_too_often_is_named_with_the_gain_of_a_longer_sleep(
     lab: Lab, wait: str, is_named: bool
 ) -> None:
-    raft = lab.variant(POLLS.format(wait=wait), "mine.py")
+    raft = lab.solution(changed(INHERITED, methods=POLLS.format(wait=wait)), "mine.py")
     source = "def TestIdle2A(make_config):\n    with make_config(1) as cfg:\n        cfg.checkOneLeader()\n"
     result = lab.run_quick("--raft=mine.py", "--inspect", "--seed=1", source=source)
     result.assert_outcomes(passed=1)
@@ -71,9 +75,10 @@ def test_loop_that_polls_too_often_is_named_with_the_gain_of_a_longer_sleep(
     assert bool(re.search(said, " ".join(result.stdout.str().split()))) == is_named
 
 
+@pytest.mark.slow_except("--sim-1")
 @pytest.mark.parametrize(("option", "runs"), [("--sim", 1), ("--inspect", 2)])
 def test_trial_that_passes_is_repeated_only_for_an_inspection(lab: Lab, option: str, runs: int) -> None:
-    lab.variant("    import os\n    os.mkdir(f'run{len(os.listdir())}')", "mine.py")
+    lab.solution(changed(INHERITED, methods="    import os\n    os.mkdir(f'run{len(os.listdir())}')"), "mine.py")
     lab.run(*ELECTION, "--raft=mine.py", option).assert_outcomes(passed=1)
     assert len(list(Path().glob("run[0-9]*"))) == runs
 
@@ -101,7 +106,7 @@ def test_each_part_has_inspected_tests_that_exist(record: LabRecord) -> None:
 
 @pytest.mark.slow
 def test_check_lists_a_wrong_step_beside_a_failure_with_a_command_that_shows_it(lab: Lab) -> None:
-    raft = lab.variant(FORGETS_VOTE, "mine.py")
+    raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     source = """
 import pytest
 pytestmark = getattr(pytest.mark, "2A")

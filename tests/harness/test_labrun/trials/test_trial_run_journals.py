@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from conftest import REPOSITORY, VARIANT, Lab
+from conftest import REPOSITORY, Lab
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
 from labrun.record import from_line, without_numbers
 from labrun.solution.solutions import Solutions
@@ -24,11 +24,11 @@ from labrun.version import digest_of
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
 from raft.config import Config
+from support.changes import INHERITED, changed
+from support.paths import BROKEN
 from support.solutions import solutions
 
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
 RAFT = REPOSITORY / "raft/raft.py"
-RELEASE = pytest.mark.slow  # for variants that wait in real time or start workers
 
 
 def of(file: Path) -> Solutions:
@@ -213,6 +213,7 @@ def Make(peers, me, persister, applyCh):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [["--sim"], [], ["--isolate"]], ids=["virtual", "real threads", "isolated"])
 def test_journal_contains_output_dead_threads_and_failure(lab: Lab, how: list[str]) -> None:
     lab.solution(TALKS)
@@ -240,6 +241,7 @@ def journal_in(lab: Lab, name: str) -> list[dict[str, Any]]:
     return list(map(json.loads, (lab.pytester.path / name).read_text().splitlines()))
 
 
+@pytest.mark.slow
 def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "5", "--report", "out")
@@ -279,6 +281,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert [text.partition(":")[0] for text in failed] == [header["message"]]
 
 
+@pytest.mark.slow
 def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "Initial or ReElect", "--raft", raft, "--sim", "--seed", "1", "--report", "out")
@@ -286,9 +289,10 @@ def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
     assert {record.passed: bool(record.journal) for record in records} == {True: False, False: True}
 
 
+@pytest.mark.slow
 def test_journal_header_contains_races_with_their_times(lab: Lab) -> None:
-    lab.variant(
-        "    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n",
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
     )
     lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--race", "--seed", "1", "--report", "out")
     header, *events = journal_in(lab, "out/logs/TestInitialElection2A-seed1.jsonl")
@@ -296,8 +300,11 @@ def test_journal_header_contains_races_with_their_times(lab: Lab) -> None:
     assert 0 < header["races"][0]["t"] < events[-1]["t"]
 
 
+@pytest.mark.slow
 def test_repetition_for_the_journal_prints_nothing(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        print('who', 'asks?')\n        raise ValueError\n")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        print('who', 'asks?')\n        raise ValueError\n")
+    )
     args = ("-m", "2A", "-k", "Initial", "--sim", "--raft", "raft.py", "-s")
     shown = lab.run(*args, "--trials", "3", "--report", "out").stdout.str()
     assert shown.count("who asks?") == 3
@@ -313,7 +320,7 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     monkeypatch.setattr("sys.breakpointhook", lambda: stops.append(1))
     raft = tmp_path / "raft.py"
     raft.write_text(
-        VARIANT.format(top="", body="    def GetState(self):\n        breakpoint()\n        return 0, False\n")
+        changed(INHERITED, methods="    def GetState(self):\n        breakpoint()\n        return 0, False\n")
     )
     trial = virtual(raft)
     with pytest.raises(Exception, match="expected one leader") as failed:
@@ -325,15 +332,19 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     assert len(stops) == before
 
 
-@pytest.mark.parametrize("how", [["--sim"], pytest.param([], marks=RELEASE)], ids=["virtual", "real threads"])
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [["--sim"], []], ids=["virtual", "real threads"])
 def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) -> None:
-    lab.variant(
-        "    passedOn = False\n"
-        "    def AppendEntries(self, args, reply):\n"
-        "        super().AppendEntries(args, reply)\n"
-        "        if not self.passedOn:  # so two servers send in one term, whatever the threads do\n"
-        "            self.passedOn = True\n"
-        "            self.peers[(self.me + 1) % len(self.peers)].Call('Raft.AppendEntries', args, type(reply)())\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    passedOn = False\n"
+            "    def AppendEntries(self, args, reply):\n"
+            "        super().AppendEntries(args, reply)\n"
+            "        if not self.passedOn:  # so two servers send in one term, whatever the threads do\n"
+            "            self.passedOn = True\n"
+            "            self.peers[(self.me + 1) % len(self.peers)].Call('Raft.AppendEntries', args, type(reply)())\n",
+        )
     )
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--report", "out", *how)
     result.assert_outcomes(passed=1)
@@ -343,15 +354,17 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
     assert record.warnings[0].startswith("the paper forbids this: servers ")
 
 
+@pytest.mark.slow
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")
     result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both sent as leader of term *"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "how",
-    [["--sim"], pytest.param(["--sim", "--trials", "2", "-n", "1"], marks=RELEASE), pytest.param([], marks=RELEASE)],
+    [["--sim"], ["--sim", "--trials", "2", "-n", "1"], []],
     ids=["virtual", "in a worker", "real threads"],
 )
 def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -> None:
@@ -376,6 +389,7 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
     assert any("PAPER: server" in line for line in lines)
 
 
+@pytest.mark.slow
 def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     args = ("-m", "2A", "-k", "ReElect", "--sim", "--raft", BROKEN / "half_the_votes_are_enough.py", "--seed", "1")
     shown = lab.run(*args, "--columns", "--color=yes", "--report", "out").stdout.str()
@@ -384,6 +398,7 @@ def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     assert "what happened" not in lab.run(*args).stdout.str()
 
 
+@pytest.mark.slow
 def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
     lab.pytester.makeconftest(
         "import labrun.items.trial_report as module, labwatch.views.text_timeline as timeline\n"

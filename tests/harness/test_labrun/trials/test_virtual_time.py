@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
+from support.changes import INHERITED, changed
 
 TWO_LEADERS = """
     def RequestVote(self, args, reply):
@@ -27,6 +28,7 @@ def sim(lab: Lab, *args: object) -> pytest.RunResult:
     return lab.run("-m", "2A", "--sim", "-p", "no:cacheprovider", *args)
 
 
+@pytest.mark.slow
 def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
     result = sim(lab, "--trials", "5", "--seed", "1")
     result.assert_outcomes(passed=15)
@@ -40,9 +42,12 @@ def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message, virtual time, RPCs and bytes are the same for every PYTHONHASHSEED."""
-    lab.variant(TWO_LEADERS, top="base.ELECTION_TIMEOUT = (0.4, 0.41)")  # so that all start elections at the same time
+    lab.solution(
+        changed(INHERITED, methods=TWO_LEADERS, top="base.ELECTION_TIMEOUT = (0.4, 0.41)")
+    )  # so that all start elections at the same time
     seen = set()
     found = sim(lab, "--raft", "raft.py", "--trials", "40", "-x", "--seed", "1", "-k", "TestManyElections2A")
     failing = re.search(r"repeat with: .* --seed (\d+)", found.stdout.str())
@@ -60,6 +65,7 @@ def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch:
     assert len(seen) == 1
 
 
+@pytest.mark.slow
 def test_repeat_command_contains_sim_option(lab: Lab) -> None:
     result = sim(lab, "--raft", "raft.skeleton", "--seed", "5", "-k", "TestReElection2A")
     result.stdout.fnmatch_lines(
@@ -72,15 +78,22 @@ def test_repeat_command_contains_sim_option(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_sim_check_passes_a_deterministic_solution(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--sim-check", "-k", "TestInitialElection2A")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["lab: *, virtual time"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("chance", ["hash('ticker') % 2**32", "os.getpid()"], ids=["hash", "process"])
 def test_sim_check_reports_the_first_event_that_differs(lab: Lab, chance: str) -> None:
-    lab.variant(f"    def ticker(self):\n        time.sleep({chance} / 2**40)\n        super().ticker()\n")
+    lab.solution(
+        changed(
+            INHERITED,
+            methods=f"    def ticker(self):\n        time.sleep({chance} / 2**40)\n        super().ticker()\n",
+        )
+    )
     result = lab.run("-m", "2A", "--sim-check", "-k", "TestInitialElection2A", "--raft", "raft.py", "--trials", "2")
     result.assert_outcomes(failed=2)
     result.stdout.fnmatch_lines(
@@ -114,12 +127,10 @@ VERDICTS = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(
-    ("body", "lines"),
-    [pytest.param(*v, id=name, marks=[pytest.mark.slow] * (name == "spin")) for name, v in VERDICTS.items()],
-)
+@pytest.mark.slow_except("asyncio")
+@pytest.mark.parametrize(("body", "lines"), VERDICTS.values(), ids=VERDICTS)
 def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, lines: list[str]) -> None:
-    lab.variant(body)
+    lab.solution(changed(INHERITED, methods=body))
     result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(lines)
@@ -127,7 +138,11 @@ def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, l
 
 @pytest.mark.slow  # it waits for 10 s on real threads
 def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        with self.mu:\n            return super().GetState()\n")
+    lab.solution(
+        changed(
+            INHERITED, methods="    def GetState(self):\n        with self.mu:\n            return super().GetState()\n"
+        )
+    )
     real, virtual = (
         re.findall("LabFailure: .*", lab.run("--raft", "raft.py", "-k", "TestInitialElection2A", *sim).stdout.str())[0]
         for sim in ([], ["--sim"])
@@ -136,10 +151,14 @@ def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: 
     assert real.endswith("waiting for mu of server 0, which it holds itself")
 
 
+@pytest.mark.slow
 def test_loop_that_never_waits_is_named_although_the_test_passes(lab: Lab) -> None:
-    lab.variant(
-        "    def boot(self):\n        super().boot()\n        self.go('poller', self.poll)\n"
-        "    def poll(self):\n        while not self.killed():\n            with self.mu: pass\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def boot(self):\n        super().boot()\n        self.go('poller', self.poll)\n"
+            "    def poll(self):\n        while not self.killed():\n            with self.mu: pass\n",
+        )
     )
     result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--seed", "1")
     result.assert_outcomes(passed=1)
@@ -147,9 +166,12 @@ def test_loop_that_never_waits_is_named_although_the_test_passes(lab: Lab) -> No
 
 
 def test_crash_in_a_low_level_thread_gives_a_warning(lab: Lab) -> None:
-    lab.variant(
-        "    def boot(self):\n        _thread.start_new_thread(lambda: 1 / 0, ())\n        super().boot()\n",
-        top="import _thread",
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def boot(self):\n        _thread.start_new_thread(lambda: 1 / 0, ())\n        super().boot()\n",
+            top="import _thread",
+        )
     )
     result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A")
     assert result.ret == pytest.ExitCode.OK
@@ -158,9 +180,12 @@ def test_crash_in_a_low_level_thread_gives_a_warning(lab: Lab) -> None:
 
 @pytest.mark.parametrize("how", ["--sim", pytest.param("--sim --isolate", marks=pytest.mark.slow)])
 def test_threads_running_after_kill_get_one_warning_for_their_line(lab: Lab, how: str) -> None:
-    lab.variant(
-        "    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
-        "    def leak(self):\n        while True: time.sleep(0.5)\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def Kill(self):\n        super().Kill()\n        threading.Thread(target=self.leak, name='leaky').start()\n"
+            "    def leak(self):\n        while True: time.sleep(0.5)\n",
+        )
     )
     result = lab.run_quick("--raft=raft.py", *how.split())  # one test with three servers, and one with five
     result.assert_outcomes(passed=2, warnings=2)
@@ -168,33 +193,51 @@ def test_threads_running_after_kill_get_one_warning_for_their_line(lab: Lab, how
     assert result.stdout.str().count("still runs after Kill") == 1
 
 
+@pytest.mark.slow_except("--sim")
 @pytest.mark.parametrize("options", [["--sim"], ["--sim", "--isolate"], []], ids=" ".join)
 def test_idle_thread_pool_is_no_leak(lab: Lab, options: list[str]) -> None:
     """Its threads end when nothing refers to the pool, and Python ends those of a global pool at exit."""
-    lab.variant(
-        "    def boot(self):\n        global shared\n        from concurrent.futures import ThreadPoolExecutor\n"
-        "        self.pool, shared = ThreadPoolExecutor(1), ThreadPoolExecutor(1)\n"
-        "        self.pool.submit(int), shared.submit(int)\n        super().boot()\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def boot(self):\n        global shared\n        from concurrent.futures import ThreadPoolExecutor\n"
+            "        self.pool, shared = ThreadPoolExecutor(1), ThreadPoolExecutor(1)\n"
+            "        self.pool.submit(int), shared.submit(int)\n        super().boot()\n",
+        )
     )
     lab.run(*options, "--raft", "raft.py", "-k", "TestInitialElection2A").assert_outcomes(passed=1, warnings=0)
 
 
+@pytest.mark.slow
 def test_timeout_in_an_rpc_handler_is_reported_as_timeout(lab: Lab) -> None:
-    lab.variant(
-        "    def RequestVote(self, args, reply):\n        for _ in range(10**6):\n            sum(range(100_000))\n"
-        "            with self.mu: pass\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    def RequestVote(self, args, reply):\n        for _ in range(10**6):\n            sum(range(100_000))\n"
+            "            with self.mu: pass\n",
+        )
     )
-    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--timeout", "0.5")
+    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A", "--timeout=0.5", "-o=timeout_func_only=true")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["--- FAIL: TestInitialElection2A*", "    Timeout (>0.5s) from pytest-timeout."])
 
 
+@pytest.mark.slow
 def test_timeout_interrupts_virtual_time(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        while True: pass\n")
-    result = sim(lab, "--raft", "raft.py", "-k", "TestInitialElection2A or TestReElection2A", "--timeout", "0.3")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        while True: pass\n"))
+    result = sim(
+        lab,
+        "--raft",
+        "raft.py",
+        "-k",
+        "TestInitialElection2A or TestReElection2A",
+        "--timeout=0.3",
+        "-o=timeout_func_only=true",
+    )
     result.assert_outcomes(failed=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["package", "module"])
 def test_solution_in_several_files_passes(lab: Lab, what: str) -> None:
     shipped = (REPOSITORY / "raft/raft.py").read_text()
@@ -205,9 +248,10 @@ def test_solution_in_several_files_passes(lab: Lab, what: str) -> None:
     sim(lab, "--raft", where, "--trials", "2").assert_outcomes(passed=6)
 
 
+@pytest.mark.slow
 def test_solution_elsewhere_does_not_change_pytest_rootdir(lab: Lab, tmp_path: Path) -> None:
     """Without the plugin, pytest would take the folder of a path after an unknown option as its rootdir."""
-    path = lab.variant("    pass\n")
+    path = lab.solution(changed(INHERITED, methods="    pass\n"))
     result = lab.pytester.run(
         sys.executable, "-m", "pytest", "-m", "2A", "--sim", "--raft", str(path), str(REPOSITORY / "tests")
     )

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, VARIANT, Lab
+from conftest import REPOSITORY, Lab
 from labrun.command_line.options import RACE_SHARE
 from labrun.trials.simulated_world import Watched, server_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labsim.race.report import Place, Race, RacingAccess
+from support.changes import INHERITED, changed
 from support.solutions import solutions
 
 SEEDS = 20
@@ -235,7 +236,7 @@ RACY = {
 @pytest.mark.filterwarnings("ignore")
 def test_race_is_reported_at_its_lines(tmp_path: Path, bug: str) -> None:
     test, body = RACY[bug]
-    source = VARIANT.format(top="", body=body)
+    source = changed(INHERITED, methods=body)
     (tmp_path / "raft.py").write_text(source)
     marked = {i + 1 for i, line in enumerate(source.splitlines()) if line.endswith("# racy")}
     allowed = {i + 1 for i, line in enumerate(source.splitlines()) if "# racy" in line}
@@ -265,6 +266,7 @@ NEEDED = {  # methods of the reference Raft that take its lock, and a lab test i
 }
 
 
+@pytest.mark.slow_except("RequestVote", "GetState", "replicate")
 @pytest.mark.parametrize("function", NEEDED)
 @pytest.mark.filterwarnings("ignore")
 def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: str) -> None:
@@ -274,9 +276,12 @@ def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: st
     assert races(tmp_path, NEEDED[function], 1)
 
 
+@pytest.mark.slow
 def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
-    lab.variant(
-        """
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="""
     def GetState(self):
         leads = self.leads
         return self.currentTerm, leads
@@ -284,7 +289,8 @@ def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     @property
     def leads(self):
         return self.role == LEADER
-"""
+""",
+        )
     )
     result = lab.run("-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--seed", "5")
     result.assert_outcomes(failed=1)
@@ -327,22 +333,30 @@ def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) 
     assert "Take the lock" not in report
 
 
+@pytest.mark.slow
 def test_module_of_a_package_is_instrumented(lab: Lab) -> None:
     lab.solution("", "mine/__init__.py")
-    lab.variant("    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n", "mine/server.py")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n"),
+        "mine/server.py",
+    )
     result = lab.run("-m", "2A", "--race", "--raft", "mine.server", "-k", "Initial", "--seed", "1")
     result.stdout.fnmatch_lines(["DATA RACE on Raft.currentTerm of server *"])
 
 
+@pytest.mark.slow
 def test_race_and_lab_failure_are_both_shown(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return self.currentTerm, False\n")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, False\n"))
     result = lab.run("-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--seed", "1")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["E * expected one leader, got none*", "DATA RACE on Raft.currentTerm of server *"])
 
 
+@pytest.mark.slow
 def test_same_race_in_several_trials_is_grouped(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
+    )
     result = lab.run("-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--trials", "6", "--seed", "1")
     result.assert_outcomes(failed=6)
     result.stdout.re_match_lines(
@@ -361,8 +375,11 @@ def test_race_share_must_be_a_probability(lab: Lab, share: str) -> None:
     result.stderr.fnmatch_lines([f"ERROR: --race-share takes a number from 0 to 1, not {share!r}"])
 
 
+@pytest.mark.slow
 def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
+    )
     command = ["-m", "2A", "-k", "Initial", "--raft", "raft.py", "--race", "--race-share", "0.5", "--schedule", "pct"]
     result = lab.run(*command, "--seed", "3")
     result.stdout.fnmatch_lines(
@@ -374,14 +391,13 @@ def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
     assert reports[0] == reports[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "test",
     [
         "TestManyElections2A",
-        *(
-            pytest.param(test, marks=pytest.mark.slow)
-            for test in ("TestFigure8Unreliable2C", "TestSnapshotInstallUnCrash2D")
-        ),
+        "TestFigure8Unreliable2C",
+        "TestSnapshotInstallUnCrash2D",
     ],
 )
 def test_harness_has_no_race(monkeypatch: pytest.MonkeyPatch, test: str) -> None:

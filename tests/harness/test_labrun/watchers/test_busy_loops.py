@@ -17,6 +17,8 @@ from labrpc.harness.stacks.frames import copy_frames
 from labrun.watchers import busy_loops
 from labrun.watchers.busy_loops import MIN_SAMPLES, BusyLoop, BusyLoopSampler, loop_around
 
+pytestmark = pytest.mark.platform
+
 PROGRAM = """\
 import time
 
@@ -155,6 +157,7 @@ real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() 
 """
 
 
+@pytest.mark.slow
 def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     lab.solution(SPINS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=STANDS_STILL + UNTIL_FOUND)

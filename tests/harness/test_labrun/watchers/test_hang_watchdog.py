@@ -20,6 +20,8 @@ from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
 from support.solutions import solutions
 
+pytestmark = pytest.mark.platform
+
 SOLUTION = """
 import threading, time
 from raft.api import ApplyMsg
@@ -64,7 +66,7 @@ def Make(peers, me, persister, applyCh):
 """
 
 LAB_TESTS = """
-import _thread, signal, threading
+import _thread, signal, threading, time
 from labrun.watchers import hang_watchdog
 
 def hangs(make_config):
@@ -81,12 +83,18 @@ def makes_second_server(make_config):
         cfg.end()
 
 def is_interrupted(make_config):
+    test = threading.current_thread()
+    def press_ctrl_c():
+        while not any(call.function == "GetState" for call in cfg._trial.open_calls.now()):
+            time.sleep(0.001)
+        time.sleep(0.05)
+        if test is threading.main_thread():
+            signal.pthread_kill(test.ident, signal.SIGINT)
+        else:
+            _thread.interrupt_main()
     with make_config(1) as cfg:
         cfg.rafts[0].Start("hold")
-        if threading.current_thread() is threading.main_thread():
-            threading.Timer(0.05, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
-        else:
-            threading.Timer(0.05, _thread.interrupt_main).start()
+        threading.Thread(target=press_ctrl_c).start()
         cfg.GetState(0)
 
 def sets_signal_handler(make_config):

@@ -7,22 +7,25 @@ from typing import Any
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import Lab
+from support.changes import INHERITED, PLAIN, changed
+from support.paths import BROKEN
 
-BROKEN = REPOSITORY / "tests/harness/staff/solutions/broken"
+
+def two_votes(lab: Lab, *options: str) -> tuple[pytest.RunResult, dict[str, Any]]:
+    """Run a trial that breaks a rule, and that the lab's test does not fail. Return the run and its first record."""
+    trial = "-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--sim", "--seed", "2"
+    result = lab.run(*trial, *options, "--report", "out")
+    return result, json.loads((lab.pytester.path / "out/results.json").read_text())["trials"][0]
 
 
-@pytest.mark.parametrize("how", [("--sim",), ("--sim", "-n", "1"), ("--race",)], ids=" ".join)
-def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: tuple[str, ...]) -> None:
-    common = ("-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--seed", "2")
-    lab.run(*common, "--sim").assert_outcomes(passed=1)
-    result = lab.run(*common, *how, "--paper", "--report", "out")
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["--paper", "--paper-rules=fail -n1"])
+def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None:
+    result, trial = two_votes(lab, *how.split())
     result.assert_outcomes(failed=1)
-    (trial,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
-    if how == ("--race",):  # --race gives another schedule, and so other votes
-        assert trial["cause"] in ("paper", "race")
-        return
-    assert trial["cause"] == "paper"
+    assert (trial["cause"], "two votes" in trial["broken_rules"]) == ("paper", True)
+    assert not any("the paper forbids this" in warning for warning in trial["warnings"])
     assert "voted for" in trial["message"]
     assert trial["message"].endswith("RequestVote, rule 2)")
     result.stdout.fnmatch_lines(
@@ -31,6 +34,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: tuple[str, .
     result.stdout.no_fnmatch_line("the paper forbids this: *")  # the broken rule is an effect of that step
 
 
+@pytest.mark.slow
 def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     raft = BROKEN / "never_resets_its_vote_count.py"
     result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "1", "--sim", "--paper")
@@ -40,44 +44,44 @@ def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     assert not [line for line in result.outlines if line.startswith("broken: ") and line[8:60] in cause]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [["--trials", "2", "-n", "2"], ["--isolate"]], ids=["threads", "isolated"])
 def test_paper_option_works_in_real_time(lab: Lab, how: list[str]) -> None:
-    lab.variant(
-        "    passedOn = False\n"
-        "    def AppendEntries(self, args, reply):\n"
-        "        super().AppendEntries(args, reply)\n"
-        "        if not self.passedOn:  # so two servers send in one term, whatever the threads do\n"
-        "            self.passedOn = True\n"
-        "            self.peers[(self.me + 1) % len(self.peers)].Call('Raft.AppendEntries', args, type(reply)())\n"
+    lab.solution(
+        changed(
+            INHERITED,
+            methods="    passedOn = False\n"
+            "    def AppendEntries(self, args, reply):\n"
+            "        super().AppendEntries(args, reply)\n"
+            "        if not self.passedOn:  # so two servers send in one term, whatever the threads do\n"
+            "            self.passedOn = True\n"
+            "            self.peers[(self.me + 1) % len(self.peers)].Call('Raft.AppendEntries', args, type(reply)())\n",
+        )
     )
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--paper", *how)
     result.assert_outcomes(failed=1 if how == ["--isolate"] else 2)
     assert "(section 5.2, Figure 3, Election Safety)" in result.stdout.str()
 
 
-@pytest.mark.parametrize("how", [("--sim", "--trials", "10"), (), ("--isolate",)], ids=["virtual", "real", "isolated"])
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [(), ("--isolate",)], ids=["real", "isolated"])
 def test_correct_raft_passes_with_paper_option(lab: Lab, how: tuple[str, ...]) -> None:
     result = lab.run("-m", "2A", "-k", "ReElection", "--paper", *how)
-    result.assert_outcomes(passed=10 if "--sim" in how else 1)
+    result.assert_outcomes(passed=1)
 
 
 def with_unknown_commit_field() -> str:
     """A correct Raft that sends, in place of LeaderCommit, the first index that is not committed."""
-    source = (BROKEN / "_plain.py").read_text().replace("entries, self.commitIndex", "entries, self.commitIndex + 1")
-    source = source.replace("args.LeaderCommit", "args.Open - 1").replace("LeaderCommit", "Open")
-    return f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+    edits = {"entries, self.commitIndex": "entries, self.commitIndex + 1", "args.LeaderCommit": "args.Open - 1"}
+    return changed(PLAIN, edits, {"LeaderCommit": "Open"})
 
 
 def applying_twice() -> str:
-    source = (BROKEN / "_plain.py").read_text().replace("in messages:", "in messages * 2:")
-    return f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n"
+    return changed(PLAIN, {"in messages:": "in messages * 2:"})
 
 
-def slow(*options: str) -> list[Any]:
-    return [pytest.param(how, marks=pytest.mark.slow) for how in options]
-
-
-@pytest.mark.parametrize("how", ["--sim --trials 2", "--hunt 2x", *slow("--sim --paper", "--race", "--isolate")])
+@pytest.mark.slow_except("--sim --trials 2")
+@pytest.mark.parametrize("how", ["--sim --trials 2", "--hunt 2x", "--sim --paper", "--race", "--isolate"])
 def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str) -> None:
     lab.solution(with_unknown_commit_field())
     result = lab.run(
@@ -92,10 +96,12 @@ def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str)
 def test_paper_rules_off_says_nothing_about_unknown_fields(lab: Lab) -> None:
     lab.solution(with_unknown_commit_field())
     result = lab.run("-m", "2B", "-k", "BasicAgree", "--sim", "--paper-rules", "off", "--raft", "raft.py")
+    result.assert_outcomes(passed=1)
     result.stdout.no_fnmatch_line("*paper:*")
 
 
-@pytest.mark.parametrize("how", ["--sim", *slow("--race", "--sim --isolate")])
+@pytest.mark.slow_except("--sim")
+@pytest.mark.parametrize("how", ["--sim", "--race", "--sim --isolate"])
 def test_trials_warn_of_broken_rules_with_their_seeds(lab: Lab, how: str) -> None:
     lab.solution(applying_twice())
     result = lab.run("-m", "2B", "-k", "BasicAgree", "--raft", "raft.py", *how.split(), "--seed", "1", "--trials", "2")
@@ -126,19 +132,14 @@ def test_last_line_counts_trials_with_warnings(lab: Lab, how: str, last_line: st
     )
 
 
-@pytest.mark.parametrize("trials", [1, 2])
-@pytest.mark.parametrize(
-    ("rules", "outcome", "warns"), [("off", "passed", False), ("warn", "passed", True), ("fail", "failed", False)]
-)
-def test_paper_rules_have_three_settings(lab: Lab, rules: str, outcome: str, warns: bool, trials: int) -> None:
-    raft = BROKEN / "forgets_vote.py"
-    how = ("--sim", "--seed", "2", "--trials", trials, "--paper-rules", rules, "--report", "out")
-    lab.run("-m", "2A", "-k", "Many", "--raft", raft, *how)
-    first = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"][0]
-    assert first["outcome"] == outcome
-    assert any("the paper forbids this" in warning for warning in first["warnings"]) == warns
-    assert ("two votes" in first["broken_rules"]) == (rules != "off")
-    assert ("--paper" in first["repeat"].split()) == (rules == "fail")
+@pytest.mark.slow_except("off-False")
+@pytest.mark.parametrize(("rules", "warns"), [("off", False), ("warn", True)])
+def test_paper_rules_can_be_forgiven(lab: Lab, rules: str, warns: bool) -> None:
+    _, trial = two_votes(lab, "--paper-rules", rules)
+    assert trial["outcome"] == "passed"
+    assert any("the paper forbids this" in warning for warning in trial["warnings"]) == warns
+    assert ("two votes" in trial["broken_rules"]) == warns
+    assert "--paper" not in trial["repeat"].split()
 
 
 @pytest.mark.parametrize("other", ["--paper", "--hunt=1x"])

@@ -11,6 +11,9 @@ from labrun.solution.libraries import own_libraries
 from labrun.trials.world_trial import no_output
 from labrun.watchers.debugger_calls import debugger_replaced
 from labsim import World
+from support.changes import INHERITED, changed
+
+pytestmark = pytest.mark.platform
 
 FAILS = """
 import pytest
@@ -50,10 +53,11 @@ def libraries(tmp_path, monkeypatch):
     return tmp_path
 
 
+@pytest.mark.slow_except("--trials=2")
 @pytest.mark.parametrize("how", ["--trials=2", "--sim-check", ISOLATE])
 def test_repetition_of_a_failure_writes_no_log(lab, how):
     top = "import logging\nlogging.basicConfig(filename='raft.log', level='INFO')"
-    lab.variant(get_state("logging.info('asked')"), top=top)
+    lab.solution(changed(INHERITED, methods=get_state("logging.info('asked')"), top=top))
     result = lab.run_quick("--sim", "--raft=raft.py", "--trials=2", how, source=FAILS)
     result.assert_outcomes(failed=2)
     assert (lab.pytester.path / "raft.log").read_text().count("asked") == 2
@@ -95,10 +99,11 @@ def test_hidden_run_can_read_its_own_files_and_pytest_can_write(tmp_path):
     assert cache.read_text() == "new"
 
 
+@pytest.mark.slow_except("real")
 @pytest.mark.parametrize("how", ["--sim", "--trials=3"], ids=["virtual", "real"])
 def test_library_with_state_writes_each_line_once(lab, libraries, how):
     top = f"sys.path.append({str(libraries)!r})\nimport tinylog\ntinylog.add('raft.log')"
-    lab.variant(get_state("tinylog.info('asked')"), top=top)
+    lab.solution(changed(INHERITED, methods=get_state("tinylog.info('asked')"), top=top))
     lab.run_quick("--raft=raft.py", "--trials=3", how, source=FAILS).assert_outcomes(failed=3)
     assert (lab.pytester.path / "raft.log").read_text() == "asked\n" * 3
 
@@ -136,6 +141,7 @@ def test_each_way_into_a_debugger_is_named_with_its_line(statement, name):
     assert place == ["raft.py", len(statement.splitlines())]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -145,12 +151,12 @@ def test_each_way_into_a_debugger_is_named_with_its_line(statement, name):
             marks=ISOLATE.marks,
         ),
         (["--sim", "-n1"], "*pdb.set_trace() at raft.py, line 10: the debugger needs a run without -n*"),
-        pytest.param(["--check=20"], "*pdb.set_trace() at raft.py, line 10: *without*", marks=pytest.mark.slow),
+        (["--check=300"], "*pdb.set_trace() at raft.py, line 10: *without*"),
     ],
     ids=["isolated", "xdist", "check"],
 )
 def test_set_trace_fails_the_test_where_no_terminal_can_answer(lab, options, message):
-    lab.variant(get_state("import pdb; pdb.set_trace()"))
+    lab.solution(changed(INHERITED, methods=get_state("import pdb; pdb.set_trace()")))
     lab.run_quick("--raft=raft.py", "-m2A", *options, source=FAILS).stdout.fnmatch_lines([message])
 
 

@@ -30,6 +30,8 @@ import labsim
 from labsim import SimulationError, World
 from labsim.modules import dataclass_cache
 
+pytestmark = pytest.mark.platform
+
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
@@ -101,9 +103,7 @@ def test_imports_inside_functions_find_simulated_modules(world: World, folder: P
             return Lock, Thread
         """,
     )
-    began = time.monotonic()
     lock, thread = world.run(program.main)
-    assert time.monotonic() - began < 5
     assert 50 <= world.now() < 51
     assert thread is not threading.Thread
     assert lock is not threading.Lock
@@ -458,6 +458,7 @@ for watch in (None, lambda path: True):
     ]
 
 
+@pytest.mark.slow
 def test_world_works_without_posix_modules(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(
         dedent("""

@@ -115,6 +115,7 @@ def run(folder: Path, function: str, *args: Any) -> list[Any]:
     return races
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("careless", [0, 0.1, 0.6])  # the share of steps without the lock
 def test_blocks_give_the_races_of_a_full_walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, careless: float) -> None:
     monkeypatch.setattr(deep_reads, "FORGET_AT", 6)

@@ -1030,6 +1030,7 @@ def test_race_in_iterable_of_a_comprehension_is_found(find: Find) -> None:
     assert "table[1]" in race.first.source == race.second.source
 
 
+@pytest.mark.slow
 def test_detector_forgets_deleted_objects(find: Find, tmp_path: Path) -> None:
     """The program creates thousands of messages, of types with and without weak references."""
     source = """

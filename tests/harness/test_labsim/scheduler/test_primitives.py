@@ -29,9 +29,11 @@ import pytest
 
 from labsim import World
 
+pytestmark = pytest.mark.platform
+
 BEHAVIOURS: list[Callable[[], None]] = []
 
-SHORT = 0.02  # s; long enough for a real thread to make progress
+SHORT = 0.02  # s; a timeout that a test reaches, or a pause in which something must not happen
 LONG = 10.0  # s; a timeout that no test should reach
 EARLY = 0.016 if sys.platform == "win32" else 0.0  # s; a step of Windows's timers, by which a wait may end early
 
@@ -273,6 +275,7 @@ def semaphore_limits_concurrent_threads() -> None:
         with semaphore:
             inside.append(1)
             most.append(len(inside))
+            eventually(lambda: 2 in most)
             time.sleep(SHORT / 4)
             inside.pop()
 
@@ -447,7 +450,7 @@ def an_exception_in_a_thread_goes_to_the_excepthook() -> None:
 def a_timer_fires_unless_it_is_cancelled() -> None:
     fired: list[str] = []
     kept = threading.Timer(SHORT, fired.append, ["kept"])
-    cancelled = threading.Timer(SHORT, fired.append, ["cancelled"])
+    cancelled = threading.Timer(LONG, fired.append, ["cancelled"])
     began = time.monotonic()
     kept.start()
     cancelled.start()
@@ -608,12 +611,16 @@ def thread_pool_runs_submitted_functions() -> None:
     with futures.ThreadPoolExecutor(3, thread_name_prefix="pool") as pool:
         assert list(pool.map(slow, [SHORT / 2, 0.0])) == [SHORT / 2, 0.0]
         assert pool.submit(lambda: threading.current_thread().name).result().startswith("pool")
-        late, early = pool.submit(slow, 4 * SHORT), pool.submit(slow, SHORT)
+        go_on = Event()
+        late, early = pool.submit(go_on.wait, LONG), pool.submit(slow, SHORT)
         with pytest.raises(futures.TimeoutError):
             late.result(timeout=SHORT / 4)
         done, pending = futures.wait([late, early], return_when=futures.FIRST_COMPLETED)
         assert (done, pending) == ({early}, {late})
-        assert list(futures.as_completed([late, early])) == [early, late]
+        completed = futures.as_completed([late, early])
+        assert next(completed) is early
+        go_on.set()
+        assert next(completed) is late
         assert isinstance(pool.submit(lambda: [][0]).exception(), IndexError)
     with pytest.raises(RuntimeError, match="shutdown"):
         pool.submit(slow, 0)

@@ -7,7 +7,6 @@ import textwrap
 
 import pytest
 
-from conftest import REPOSITORY
 from labrun.catalog.own import own_lab_in
 from labrun.labs.lab2.diagnoses.threads import waits_for_a_call
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
@@ -19,10 +18,11 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labwatch.findings.evidence import Evidence
 from labwatch.source import Source
+from support.changes import REFERENCE, changed, write_raft
+from support.diagnosis import diagnose
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected
-from tools.check_causes import diagnose
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -628,16 +628,10 @@ def test_loop_that_waits_for_a_call_is_named_if_the_server_sends_too_little(tmp_
 # --- in a Raft ---
 
 
-def changed_raft(folder, base, old, new):
-    source = base.read_text()
-    assert source.count(old) == 1
-    (folder / "myraft.py").write_text(source.replace(old, new))
-    return folder / "myraft.py"
-
-
+@pytest.mark.slow
 def test_leader_that_commits_without_notify_is_told_so(tmp_path):
     commit = "            self.commitIndex = majority\n"
-    raft = changed_raft(tmp_path, REPOSITORY / "raft/raft.py", f"{commit}            self.applying.notify()\n", commit)
+    raft = write_raft(tmp_path, changed(REFERENCE, {f"{commit}            self.applying.notify()\n": commit}))
     (cause,) = diagnose(raft, "TestBasicAgree2B", seed=1).causes
     assert re.match(r"server \d applier waits at .* advanceCommitIndex \(myraft.py:\d+\) changed commitIndex", cause)
 

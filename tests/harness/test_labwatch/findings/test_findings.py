@@ -11,6 +11,7 @@ from conftest import REPOSITORY
 from labrun.catalog import LABS
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_trial import PlainTrial
@@ -18,9 +19,10 @@ from labwatch.findings.finding import CONTEXT, DEFECT, PITFALL, SYMPTOM, TIMING,
 from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import RequestVoteArgs, RequestVoteReply
+from support.changes import changed
+from support.diagnosis import diagnose, read
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
-from tools.check_causes import diagnose, read
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -86,6 +88,7 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     assert explain(pitfall, finds("b", SYMPTOM), source=source).causes == causes
 
 
+@pytest.mark.slow
 def test_question_is_shown_beside_facts(lab):
     raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
     result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
@@ -97,7 +100,7 @@ def test_question_is_shown_beside_facts(lab):
 def test_every_kind_that_is_referred_to_exists():
     """A misspelt kind in `explains` or in a `Cause:` line would have no effect."""
     code = "".join(file.read_text() for file in (REPOSITORY / "labrun/labs").rglob("*.py"))
-    everything = [detector for lab in LABS for detector in lab.detectors.load()]
+    everything = [detector for lab in LABS for detector in tools_of(lab).detectors()]
     named = {kind for detector in everything for kind in detector.explains if isinstance(kind, str)}
     named |= {kind for file in SOLUTIONS.rglob("*.py") for kind in read(file).expected}
     without_references = re.sub(r"explains=\(.*?\)", "", code)
@@ -198,6 +201,6 @@ def test_leader_that_a_reply_has_deposed_may_ask_for_votes(is_deposed, virtual):
 )
 def test_call_is_found_under_each_name_that_the_rules_accept(tmp_path, method, said):
     source = re.sub(r"\bRequestVote\b", method, (REPOSITORY / "raft/raft.py").read_text())
-    (tmp_path / "myraft.py").write_text(source.replace('        self.go("ticker", self.ticker)\n', ""))
+    (tmp_path / "myraft.py").write_text(changed(source, {'        self.go("ticker", self.ticker)\n': ""}))
     (cause,) = diagnose(tmp_path / "myraft.py", "TestInitialElection2A", seed=1).causes
     assert re.search(said, cause), cause

@@ -12,11 +12,13 @@ from random import Random
 import pytest
 
 from conftest import REPOSITORY
+from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_trial import no_output
+from support.changes import REFERENCE, changed
 from support.decoys import write_with_decoys
-from support.paths import SOLUTIONS
+from support.paths import BROKEN, SOLUTIONS
 from support.solutions import solutions
 from support.virtual_trials import trial_of
 
@@ -26,6 +28,7 @@ def _quiet(monkeypatch):
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
 
 
+@paused_garbage_collector()
 def explanation(raft, test, seed, *, recorded=True):
     """Return the lines that explain a failure, with each line's text in place of its number; None after a pass."""
     trial = trial_of(raft, test, paper=True, keep_journal=True)
@@ -43,16 +46,21 @@ def explanation(raft, test, seed, *, recorded=True):
     return [place.sub(lambda at: f"<{lines[int(at[1]) - 1]}>", text) for text in (*found.facts, *found.causes)]
 
 
-def compare(folder, text, test, decoy_seed):
-    """Return the explanations of a Raft's first failure without and with decoys."""
-    plain, decoyed = folder / "without/myraft.py", folder / "with/myraft.py"
-    for raft in (plain, decoyed):
-        raft.parent.mkdir()
-        shutil.copy(SOLUTIONS / "student_mistakes/_plain.py", raft.parent)
+def check_decoys(folder, text, test, decoy_seeds):
+    """Check that a Raft's first failure has the same explanation with each set of decoys as without any."""
+
+    def new_file(name):
+        (folder / name).mkdir(parents=True)
+        shutil.copy(BROKEN / "_plain.py", folder / name)
+        return folder / name / "myraft.py"
+
+    plain = new_file("without")
     plain.write_text(ast.unparse(ast.parse(text)))
     seed, expected = next((seed, found) for seed in range(1, 9) if (found := explanation(plain, test, seed)))
-    write_with_decoys(text, decoyed, Random(decoy_seed), has_unused_function="no line calls" in str(expected))
-    return expected, explanation(decoyed, test, seed)
+    for decoy_seed in decoy_seeds:
+        decoyed = new_file(f"{decoy_seed}/with")
+        write_with_decoys(text, decoyed, Random(decoy_seed), has_unused_function="no line calls" in str(expected))
+        assert explanation(decoyed, test, seed) == expected
 
 
 MISTAKES = {  # a text of the reference Raft, its replacement, and a test
@@ -68,14 +76,11 @@ MISTAKES = {  # a text of the reference Raft, its replacement, and a test
 STUDENTS = sorted((SOLUTIONS / "student_mistakes").glob("*.py"))
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (2, 3))])
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
-def test_decoys_do_not_change_the_explanation(tmp_path, mistake, seed):
+def test_decoys_do_not_change_the_explanation(tmp_path, mistake):
     old, new, test = MISTAKES[mistake]
-    text = (REPOSITORY / "raft/raft.py").read_text()
-    assert text.count(old) == 1
-    expected, found = compare(tmp_path, text.replace(old, new), test, seed)
-    assert found == expected
+    check_decoys(tmp_path, changed(REFERENCE, {old: new}), test, [1, 2, 3])
 
 
 @pytest.mark.slow
@@ -84,10 +89,10 @@ def test_decoys_do_not_change_the_explanation(tmp_path, mistake, seed):
 )
 def test_decoys_do_not_change_the_explanation_of_a_students_mistake(tmp_path, raft):
     text = raft.read_text()
-    expected, found = compare(tmp_path, text, re.search(r"^Test: (Test\w+)", text, re.MULTILINE)[1], 1)
-    assert found == expected
+    check_decoys(tmp_path, text, re.search(r"^Test: (Test\w+)", text, re.MULTILINE)[1], [1])
 
 
+@pytest.mark.slow
 def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
     text = (REPOSITORY / "raft/raft.py").read_text()
     start = '        self.go("ticker", self.ticker)\n'
@@ -100,6 +105,7 @@ def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
     assert any("no line calls or starts ticker" in line for line in unrecorded)
 
 
+@pytest.mark.slow
 def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     """The Raft has the same file name, and a condition on every line."""
     service = shutil.copytree(REPOSITORY / "kvraft", tmp_path / "kv")
@@ -109,7 +115,7 @@ def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     (raft := tmp_path / "mine/server.py").parent.mkdir()
     future = "from __future__ import annotations\n"
     conditions = "def unused(self):\n" + "    if self.ofTheRaft: pass\n" * 200
-    raft.write_text((REPOSITORY / "raft/raft.py").read_text().replace(future, future + conditions))
+    raft.write_text(changed(REFERENCE, {future: future + conditions}))
     trial = trial_of(raft, "TestBasic3A")
     trial.solutions = solutions(raft, service)
     with no_output(), pytest.raises(AssertionError) as failed:

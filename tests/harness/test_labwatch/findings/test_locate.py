@@ -13,30 +13,24 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labgrade.results import grades
 from labgrade.results.texts import describe_test, repeat_on_windows
+from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.record import Cause
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
 from labrun.trials.world_trial import no_output
 from labwatch.findings.explanation import Explanation
+from support.changes import INHERITED, MARK, changed, edit, marked_line
 from support.paths import SOLUTIONS
 from support.solutions import solutions
 
-MARK = "  # the mistake"
 OTHER_NAMES = {
     "currentTerm": "epoch", "votedFor": "choice", "commitIndex": "safe", "lastApplied": "done", "nextIndex": "cursor",
     "matchIndex": "known", "electionDue": "alarm", "role": "mode", "log": "tape",
 }  # fmt: skip
 
 
-def edit(file: Path, old: str, new: str) -> int:
-    """Replace a text in a file, and return the number of the line with MARK; 0 if there is none."""
-    source = file.read_text()
-    assert source.count(old) == 1
-    file.write_text(source.replace(old, new))
-    return next((n for n, line in enumerate(file.read_text().splitlines(), 1) if MARK in line), 0)
-
-
+@paused_garbage_collector()
 def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
     for seed in range(1, 9):
         file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
@@ -249,21 +243,12 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 }
 
 
-SLOW = (
-    "removed entries",
-    "a cleared vote",
-    "a refused vote",
-    "a wait that returns at once",
-    "a request without its last entry",
-)
-
-
-@pytest.mark.parametrize(
-    "mistake", [pytest.param(name, marks=pytest.mark.slow) if name in SLOW else name for name in MISTAKES]
-)
+@pytest.mark.slow_except("a field that does not exist yet", "a wrong answer of GetState", "an exception")
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
     old, new, test, fact = MISTAKES[mistake]
-    number = edit(raft, old, new)
+    edit(raft, old, new)
+    number = marked_line(raft)
     raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
     facts = explain_first_failure(raft, test).facts
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
@@ -301,11 +286,13 @@ STYLE_MISTAKES = {  # a style of Raft, and then as in MISTAKES
 }
 
 
+@pytest.mark.slow_except("a condition behind the one that fails")
 @pytest.mark.parametrize("mistake", STYLE_MISTAKES)
 def test_facts_name_the_line_in_other_styles(tmp_path: Path, mistake: str) -> None:
     style, old, new, test, fact = STYLE_MISTAKES[mistake]
     raft = Path(shutil.copy(SOLUTIONS / "styles" / style, tmp_path / "myraft.py"))
-    number = edit(raft, old, new)
+    edit(raft, old, new)
+    number = marked_line(raft)
     facts = "\n".join(explain_first_failure(raft, test).facts)
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), facts), facts
 
@@ -319,18 +306,19 @@ def test_facts_are_about_the_server_that_the_cause_names(raft: Path) -> None:
 def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
     helpers = "    def has(self, i):\n        return self.term(i)\n\n    def ticker("
     edit(raft, "    def ticker(", helpers)
-    number = edit(
-        raft, "if i > self.lastIndex() or self.term(i) != entry.Term:", f"if self.has(i) != entry.Term:{MARK}"
-    )
+    edit(raft, "if i > self.lastIndex() or self.term(i) != entry.Term:", f"if self.has(i) != entry.Term:{MARK}")
+    number = marked_line(raft)
     facts = "\n".join(explain_first_failure(raft, "TestBasicAgree2B").facts)
     assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
 
 
+@pytest.mark.slow
 def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Path) -> None:
     decorator = "def locked(method):\n    def wrapper(self):\n        with self.mu:\n            return method(self)\n"
     edit(raft, "class Raft:", f"{decorator}    return wrapper\n\n\nclass Raft:")
     edit(raft, "    def GetState(", "    @locked\n    def GetState(self):\n        return 0, False\n\n    def unused(")
-    number = edit(raft, "        self.role = CANDIDATE\n", f"        self.GetState(){MARK}\n")
+    edit(raft, "        self.role = CANDIDATE\n", f"        self.GetState(){MARK}\n")
+    number = marked_line(raft)
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", raft, "--sim", "--seed", "1")
     result.stdout.fnmatch_lines(
         ["*GetState has not returned*", f"*waits at myraft.py:{number}, in Raft.startElection*"]
@@ -338,6 +326,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
     assert "wrapper" not in result.stdout.str()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "test", "cause"),
     [
@@ -407,13 +396,15 @@ def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str
 def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: str, test: str, said: str) -> None:
     for name in ("server.py", "client.py", "common.py"):
         shutil.copy(REPOSITORY / "kvraft" / name, tmp_path)
-    number = edit(tmp_path / "server.py", old, new)
+    edit(tmp_path / "server.py", old, new)
+    number = marked_line(tmp_path / "server.py")
     found = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
     output = "\n".join([*found.facts, *found.causes])
     assert re.search(said.replace("@", rf"server\.py:{number}"), output), output
     assert "without passing it to Start" not in output
 
 
+@pytest.mark.slow
 def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
     result.assert_outcomes(passed=1)
@@ -428,9 +419,10 @@ def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"])
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="--isolate needs fork")
 def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
-    lab.variant("    def ticker(self):\n        pass\n")
+    lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"))
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--isolate")
     result.stdout.fnmatch_lines(["*run this test with --sim --trials 20, and without --isolate", "*likely cause: *?*"])
 

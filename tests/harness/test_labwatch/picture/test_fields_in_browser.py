@@ -23,12 +23,11 @@ from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
 from support import browser
 from support.browser import Browser, Page
 from support.fake_recording import change, entry
+from support.paths import STYLES
 from support.pictures import HOSTILE, PictureTrial, evaluate, panel
 from support.solutions import solutions
 
-STYLES = HOME / "tests/harness/staff/solutions/styles"
 REFERENCE = HOME / "raft/raft.py"
-RELEASE = pytest.mark.slow
 
 SCENARIOS = """
 def TestSnapshots2D(make_config):
@@ -123,6 +122,7 @@ def diverging_logs() -> list[Change]:
     ]
 
 
+@pytest.mark.slow
 def test_click_on_a_server_shows_its_fields_and_log_with_their_lines(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, diverging_logs())
     click_lane(shown, 1, 7)
@@ -138,7 +138,8 @@ def test_click_on_a_server_shows_its_fields_and_log_with_their_lines(chromium, t
     assert shown.complaints == []
 
 
-@pytest.mark.parametrize("width", [1400, pytest.param(380, marks=RELEASE)])
+@pytest.mark.slow
+@pytest.mark.parametrize("width", [1400, 380])
 def test_logs_stand_one_above_the_other_in_the_colours_of_their_terms(chromium, tmp_path, width):
     shown = open_changes(chromium, tmp_path, diverging_logs(), width)
     assert figure(shown) == []  # no Start has accepted a command
@@ -155,6 +156,7 @@ def test_logs_stand_one_above_the_other_in_the_colours_of_their_terms(chromium, 
     assert shown.complaints == []
 
 
+@pytest.mark.slow_except("7-15-#side")
 @pytest.mark.parametrize(("servers", "clients", "place"), [(3, 0, "header"), (5, 5, "#side"), (7, 15, "#side")])
 def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
     chromium, tmp_path, servers, clients, place
@@ -176,7 +178,7 @@ def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
     assert shown.complaints == []
 
 
-@RELEASE
+@pytest.mark.slow
 def test_long_logs_show_ranges_and_the_panel_their_end(chromium, tmp_path):
     log = tuple(entry(1 if n < 900 else 2, n) for n in range(1000))
     shown = open_changes(chromium, tmp_path, [change(1, "log", log[: 1000 - n], server=n) for n in range(3)])
@@ -189,6 +191,7 @@ def test_long_logs_show_ranges_and_the_panel_their_end(chromium, tmp_path):
     assert rows(shown, "log")[0] == "800 more"
 
 
+@pytest.mark.slow
 def test_changes_inside_dicts_sets_and_objects(chromium, tmp_path):
     changes = [
         change(1, "peers", {1: Object("Peer", {"match": 0}), 2: Object("Peer", {"match": 0})}),
@@ -213,9 +216,10 @@ def test_changes_inside_dicts_sets_and_objects(chromium, tmp_path):
     assert shown.value("document.getElementById('show-logs').hidden")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "raft",
-    [REFERENCE, *(pytest.param(style, marks=RELEASE) for style in sorted(STYLES.glob("[a-z]*.py")))],
+    [REFERENCE, *sorted(STYLES.glob("[a-z]*.py"))],
     ids=lambda raft: raft.stem,
 )
 def test_log_has_each_applied_command_at_its_index(chromium, tmp_path, raft):
@@ -238,7 +242,7 @@ def test_log_has_each_applied_command_at_its_index(chromium, tmp_path, raft):
     assert shown.complaints == []
 
 
-@RELEASE
+@pytest.mark.slow
 def test_server_of_lab_3_has_the_fields_of_its_service(chromium, tmp_path):
     shown = open_trial(chromium, tmp_path, REFERENCE, "TestPut3A")
     evaluate(shown, "picture.choose({ server: 0, time: trial.end })")
@@ -262,6 +266,7 @@ def test_log_is_what_start_adds_to_whatever_its_names(placeholder):
     assert layout == (("book", "rows"), "epoch", bool(placeholder), [(item(4), 31)])
 
 
+@pytest.mark.slow
 def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, None)
     click_lane(shown, 0, 5)
@@ -275,6 +280,7 @@ def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
     assert rows(shown, "server") == []
 
 
+@pytest.mark.slow
 def test_too_many_changes_keep_their_end_and_the_values_before_it(chromium, tmp_path, monkeypatch):
     monkeypatch.setattr(picture, "MAX_FIELDS", 5000)
     draw = random.Random(1).random

@@ -13,10 +13,12 @@ from html.parser import HTMLParser
 import pytest
 
 import labgob
+from conftest import REPOSITORY
 from labwatch.journal import Said, Took
 from labwatch.picture import MAX_DATA, ours, page
 from labwatch.picture.data import Attempt
-from support.observed_trial import BROKEN, REPOSITORY, observe_trial
+from support.observed_trial import observe_trial
+from support.paths import BROKEN
 from support.pictures import (
     HOSTILE,
     PictureTrial,
@@ -123,6 +125,7 @@ def test_events_after_end_of_trial_are_not_drawn():
     assert fake.roles(0) == ["unknown 0"]
 
 
+@pytest.mark.slow_except("TestManyElections2A")
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFigure82C"])
 def test_drawn_leaders_of_reference_raft_match_getstate(test):
     w = observe_trial(RAFT, test, 3)

@@ -11,11 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from conftest import REPOSITORY
 from kvraft._harness.history import Operation, describe
 from labwatch.picture import ours, page, write
 from support import browser
 from support.browser import Browser, Page
-from support.observed_trial import BROKEN, REPOSITORY, observe_trial
+from support.observed_trial import observe_trial
+from support.paths import BROKEN
 from support.pictures import (
     HOSTILE,
     PictureTrial,
@@ -29,7 +31,6 @@ from support.pictures import (
 )
 
 RULE = "server 1 voted for 0 and for 2, both in term 4"
-RELEASE = pytest.mark.slow
 
 pytestmark = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 
@@ -62,9 +63,10 @@ def place_of(page: Page, message: int) -> tuple[float, float]:
 # --- opening ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("width", "dark"),
-    [(1400, False), (380, True), pytest.param(1400, True, marks=RELEASE), pytest.param(380, False, marks=RELEASE)],
+    [(1400, False), (380, True), (1400, True), (380, False)],
 )
 def test_page_draws_without_errors_or_network_requests(chromium, pages, dark, width):
     shown = chromium.open(pages / "no_leader.html", width, dark=dark)
@@ -79,6 +81,7 @@ def test_page_draws_without_errors_or_network_requests(chromium, pages, dark, wi
     assert shown.value("document.documentElement.scrollWidth") <= width
 
 
+@pytest.mark.slow
 def test_page_opens_at_the_failure_and_preceding_elections(chromium, pages):
     shown = chromium.open(pages / "no_leader.html")
     begin, end, failed = evaluate(shown, "[painter.begin, painter.end, trial.failed]")
@@ -105,6 +108,7 @@ def test_page_of_a_passed_test_shows_broken_rules(chromium, pages):
     assert all(evaluate(shown, "trial.alarms.map((alarm) => alarm.time > painter.begin && alarm.time < painter.end)"))
 
 
+@pytest.mark.slow
 def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     fake = PictureTrial(message="only 0 decided for index 1; wanted 3")
     for term in (1, 2, 3):
@@ -117,6 +121,7 @@ def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     assert evaluate(shown, "trial.elections.filter((e) => e.time >= painter.begin).map((e) => e.term)") == [2, 3]
 
 
+@pytest.mark.slow
 def test_page_says_if_the_test_failed_only_by_a_paper_rule(chromium, tmp_path):
     fake = PictureTrial(message=RULE, cause="paper", broken=[{"message": RULE, "t": 0.004}])
     write(tmp_path / "page.html", page(fake.lines()))
@@ -276,6 +281,7 @@ def test_dragging_moves_and_wheel_zooms_at_the_pointer(chromium, pages):
     assert evaluate(shown, "view.left * view.scale") == pytest.approx(before + 100)
 
 
+@pytest.mark.slow
 def test_page_can_be_used_with_the_keyboard_alone(chromium, pages):
     shown = chromium.open(pages / "two_votes.html")
     for _ in range(40):  # to the picture, past the buttons
@@ -375,7 +381,7 @@ def test_page_contains_the_trial_as_text(chromium, pages):
     "text",
     [
         pytest.param("".join(HOSTILE), id="all"),
-        *(pytest.param(t, id=str(n), marks=RELEASE) for n, t in enumerate(HOSTILE)),
+        *(pytest.param(t, id=str(n), marks=pytest.mark.slow) for n, t in enumerate(HOSTILE)),
     ],
 )
 def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
@@ -427,7 +433,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
 
 @pytest.mark.slow
 def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
-    """The picture is written to labwatch/picture/example.png if the environment variable PICTURE is set."""
+    """The picture is written to docs/picture.png if the environment variable PICTURE is set."""
     trials = (observe_trial(BROKEN / "half_the_votes_are_enough.py", "TestReElection2A", seed) for seed in range(1, 40))
     w = next(w for w in trials if "two leaders" in w.rules)
     file = tmp_path / "page.html"
@@ -435,7 +441,7 @@ def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
     write(file, page(w.journal.lines(**header(w, "TestReElection2A") | repeat)))
     shown = chromium.open(file, 1200, 700)
     evaluate(shown, "picture.choose({ alarm: 0 })")
-    png = REPOSITORY / "labwatch/picture/example.png" if os.environ.get("PICTURE") else tmp_path / "example.png"
+    png = REPOSITORY / "docs/picture.png" if os.environ.get("PICTURE") else tmp_path / "example.png"
     shown.picture(png)
     assert png.read_bytes().startswith(b"\x89PNG")
     leads = evaluate(shown, "trial.stretches.filter((s) => s[3] === 'leader').map((s) => [s[4], s[0]])")

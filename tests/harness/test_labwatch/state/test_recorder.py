@@ -358,6 +358,7 @@ def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_shar
     assert traces[0] == traces[1]
 
 
+@pytest.mark.slow_except("None")
 @pytest.mark.parametrize("race_share", [None, 0.02])
 def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, race_share):
     text = (REPOSITORY / "raft/raft.py").read_text()
@@ -375,6 +376,7 @@ def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, r
     assert [source.has_run(source.head(name)) for name in ("RequestVote", "InstallSnapshot")] == [True, False]
 
 
+@pytest.mark.slow
 def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     raft = SOLUTIONS / "broken/half_the_votes_are_enough.py"
     whole: Recording = failed_and_repeated(raft, "TestReElection2A").recording

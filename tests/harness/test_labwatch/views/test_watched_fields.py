@@ -10,6 +10,7 @@ from conftest import Lab
 from labwatch.state.recording import Change, Recording
 from labwatch.state.values import Key, Object
 from labwatch.views.watched_fields import Watch
+from support.changes import INHERITED, changed
 from support.fake_recording import change, entry
 
 COUNTS = (
@@ -40,7 +41,7 @@ def TestPut3A(make_config):
 
 
 def run(lab: Lab, *options: str, source: str = ASKS_TWICE) -> pytest.RunResult:
-    lab.variant(COUNTS)
+    lab.solution(changed(INHERITED, methods=COUNTS))
     return lab.run_quick("--raft=raft.py", "--sim", "--seed=1", *options, source=source)
 
 
@@ -48,15 +49,16 @@ def watched(changes: list[Change], *names: str) -> list[str]:
     return [line.split("  ")[3] for line in Watch(Recording(changes=changes), names).lines()]
 
 
+@pytest.mark.slow_except("passes-")
 @pytest.mark.parametrize(
     ("source", "options"),
     [
         (ASKS_TWICE, ""),
         (FAILS, ""),
         (FAILS, "--tb=no"),
-        pytest.param(FAILS, "--no-summary", marks=pytest.mark.slow),
-        pytest.param(ASKS_TWICE, "-n1", marks=pytest.mark.slow),
-        pytest.param(ASKS_TWICE, "--race", marks=pytest.mark.slow),
+        (FAILS, "--no-summary"),
+        (ASKS_TWICE, "-n1"),
+        (ASKS_TWICE, "--race"),
     ],
     ids=lambda value: {ASKS_TWICE: "passes", FAILS: "fails"}.get(value, value),
 )
@@ -68,6 +70,7 @@ def test_changes_are_printed_once_with_their_lines(lab: Lab, source: str, option
     assert result.ret == (source == FAILS)
 
 
+@pytest.mark.slow_except("passes")
 @pytest.mark.parametrize("source", [ASKS_TWICE, FAILS], ids=["passes", "fails"])
 def test_columns_have_the_changes_between_the_events(lab: Lab, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "130")
@@ -76,6 +79,7 @@ def test_columns_have_the_changes_between_the_events(lab: Lab, source: str, monk
     result.stdout.fnmatch_lines(["*- what happened -*", *rows])
 
 
+@pytest.mark.slow
 def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
     result = lab.run_quick("--sim", "--seed=1", "--watch", "data,voted_for", source=ONE_PUT)
     result.assert_outcomes(passed=1)
@@ -90,7 +94,7 @@ def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
 
 @pytest.mark.slow
 def test_hunt_shows_the_changes_of_its_shrunk_scenario(lab: Lab) -> None:
-    lab.variant("    def GetState(self):\n        self.asked = 7\n        return 1, True")
+    lab.solution(changed(INHERITED, methods="    def GetState(self):\n        self.asked = 7\n        return 1, True"))
     result = lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", "raft.py", "--watch", "asked")
     result.stdout.fnmatch_lines(["*- watched fields -*", "* server ?  asked = 7  in GetState (raft.py:10)"])
 

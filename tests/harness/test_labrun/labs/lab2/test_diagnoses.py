@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, VARIANT, Lab
+from conftest import REPOSITORY, Lab
 from labrpc.harness.failures import FailureKind
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
@@ -32,10 +32,11 @@ from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
 from raft.raft import AppendEntriesReply, LogEntry, RequestVoteArgs, RequestVoteReply
+from support.changes import INHERITED, PLAIN, changed, write_raft
+from support.diagnosis import Diagnosed, diagnose, read, verdict
 from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
-from tools.check_causes import Diagnosed, diagnose, read, verdict
 
 
 def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
@@ -59,6 +60,7 @@ def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
 SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
 
 
+@pytest.mark.slow_except("a docstring is no Call")
 @pytest.mark.parametrize(
     ("old", "new", "test", "said"),
     [
@@ -96,7 +98,7 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
 
 
 def test_path_of_a_diagnosed_raft_may_be_relative(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    pass\n"))
+    (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    pass\n"))
     monkeypatch.chdir(tmp_path)
     assert diagnose(read(Path("myraft.py")).path, "TestInitialElection2A", seed=0) == Diagnosed("", ())
 
@@ -185,7 +187,7 @@ VARIANTS = {
         r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
     ),
     "sends no entries": (
-        "    def entriesFrom(self, index):\n        return []\n",
+        "    def entriesFrom(self, index):\n        time.sleep(0.01)  # or the leader would send without a pause\n        return []\n",
         "TestBasicAgree2B",
         r"with index 1, and remained leader, but no AppendEntries ever contained an entry",
     ),
@@ -202,31 +204,15 @@ VARIANTS = {
 }  # fmt: skip
 
 
+@pytest.mark.slow_except("reads an empty state", "a pool keeps an exception", "GetState says too little")
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
     body, test, said = VARIANTS[variant]
     raft = tmp_path / "myraft.py"
-    raft.write_text(VARIANT.format(top="", body=body))
+    raft.write_text(changed(INHERITED, methods=body))
     found = diagnose_first_failure(raft, test)
     assert any(re.search(said, cause) for cause in found.causes), found
-
-
-@pytest.mark.parametrize(
-    "test",
-    [
-        "TestReElection2A",
-        "TestUnreliableAgree2C",
-        pytest.param("TestBackup2B", marks=pytest.mark.slow),
-        pytest.param("TestSnapshotInstallCrash2D", marks=pytest.mark.slow),
-    ],
-)
-@pytest.mark.parametrize(
-    "raft", [REPOSITORY / "raft/raft.py", *sorted(STYLES.glob("*.py"))], ids=lambda raft: raft.stem
-)
-def test_correct_raft_gets_no_diagnosis(raft: Path, test: str) -> None:
-    """Diagnoses are printed only after a failure, so a statement that is also true of passing trials would mislead."""
-    assert diagnose(raft, test, seed=1) == Diagnosed("")
 
 
 ANSWERS = "    def RequestVote(self, args, reply):\n        with self.mu:\n"
@@ -259,16 +245,12 @@ UNUSUAL = {
 """Changes of the plainest Raft that leave it correct, and a test in which an observation could mislead."""
 
 
+@pytest.mark.slow_except("one entry in a message, in fields of its own")
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("style", UNUSUAL)
 def test_correct_raft_in_an_unusual_style_gets_no_diagnosis(tmp_path: Path, style: str) -> None:
     changes, test = UNUSUAL[style]
-    source = (SOLUTIONS / "broken/_plain.py").read_text()
-    for old, new in changes.items():
-        assert old in source
-        source = source.replace(old, new)
-    raft = tmp_path / "myraft.py"
-    raft.write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    raft = write_raft(tmp_path, changed(PLAIN, changes))
     found = diagnose(raft, test, seed=1)
     assert not found.message
     assert all(cause.startswith("unknown, because messages differ from Figure 2") for cause in found.causes), found
@@ -276,42 +258,27 @@ def test_correct_raft_in_an_unusual_style_gets_no_diagnosis(tmp_path: Path, styl
 
 @pytest.mark.filterwarnings("ignore")
 def test_returned_reply_is_found_despite_an_additional_field(tmp_path: Path) -> None:
-    source = (SOLUTIONS / "broken/_plain.py").read_text()
-    source = source.replace("    LastLogTerm: int = 0\n", "    LastLogTerm: int = 0\n    Sender: int = 0\n")
+    source = changed(PLAIN, {"    LastLogTerm: int = 0\n": "    LastLogTerm: int = 0\n    Sender: int = 0\n"})
     returns = """
-
-class Raft(Raft):
     def RequestVote(self, args, reply):
         mine = RequestVoteReply()
         super().RequestVote(args, mine)
         return mine
-
-
-def Make(*args):
-    return make(Raft, *args)
 """
-    raft = tmp_path / "myraft.py"
-    raft.write_text(source + returns)
+    raft = write_raft(tmp_path, changed(source, methods=returns))
     [cause] = diagnose_first_failure(raft, "TestInitialElection2A").causes
     assert re.match(r"RequestVote returns a value at myraft.py:\d+, which the caller never sees", cause)
 
 
 @pytest.mark.filterwarnings("ignore")
 def test_cause_is_not_unknown_if_one_was_found(tmp_path: Path) -> None:
-    source = (SOLUTIONS / "broken/_plain.py").read_text().replace("LastLogIndex", "Newest")
+    source = changed(PLAIN, {"LastLogIndex": "Newest"})
     counts_from_0 = """
-
-class Raft(Raft):
     def Start(self, command):
         index, term, leads = super().Start(command)
         return index - 1, term, leads
-
-
-def Make(*args):
-    return make(Raft, *args)
 """
-    raft = tmp_path / "myraft.py"
-    raft.write_text(source + counts_from_0)
+    raft = write_raft(tmp_path, changed(source, methods=counts_from_0))
     [cause] = diagnose_first_failure(raft, "TestBasicAgree2B").causes
     assert "returned index 0" in cause
 
@@ -336,7 +303,7 @@ def test_log_may_keep_some_entries_that_a_snapshot_covers(tmp_path: Path) -> Non
         "    def Snapshot(self, index, snapshot):\n        if index > 60:\n"
         "            super().Snapshot(index - 60, snapshot)\n"
     )
-    raft.write_text(VARIANT.format(top="", body=body))
+    raft.write_text(changed(INHERITED, methods=body))
     assert diagnose(raft, "TestSnapshotBasic2D", seed=1) == Diagnosed("", ())
 
 
@@ -372,7 +339,7 @@ def test_indices_in_messages_may_count_from_the_snapshot(tmp_path: Path, test: s
         args.LeaderCommit += args.Base
         super().AppendEntries(args, reply)
 """
-    raft.write_text(VARIANT.format(top=COUNTS_FROM_SNAPSHOT, body=body))
+    raft.write_text(changed(INHERITED, methods=body, top=COUNTS_FROM_SNAPSHOT))
     assert diagnose(raft, test, seed=1) == Diagnosed("", ())
 
 
@@ -566,7 +533,7 @@ def test_manually_released_lock_is_not_reported_as_held(tmp_path: Path) -> None:
         "    def askForVote(self, peer, args):\n        with self.mu:\n            self.mu.release()\n"
         "            self.peers[peer].Call('Raft.RequestVote', args, RequestVoteReply())\n            self.mu.acquire()\n"
     )
-    raft.write_text(VARIANT.format(top="", body=body))
+    raft.write_text(changed(INHERITED, methods=body))
     assert not any("holds" in cause for cause in diagnose_first_failure(raft, "TestInitialElection2A").causes)
 
 
@@ -574,10 +541,7 @@ def test_manually_released_lock_is_not_reported_as_held(tmp_path: Path) -> None:
 def test_diagnosis_ignores_files_that_are_not_imported(tmp_path: Path) -> None:
     (tmp_path / "other.py").write_text("def f(persister):\n    return persister.ReadRaftState()\n")
     raft = tmp_path / "myraft.py"
-    source = (SOLUTIONS / "broken/_plain.py").read_text()
-    assert "persister.ReadRaftState()" in source
-    source = source.replace("persister.ReadRaftState()", "b''")
-    raft.write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    raft.write_text(changed(PLAIN, {"persister.ReadRaftState()": "b''"}))
     assert any(
         "does Make call ReadRaftState" in cause for cause in diagnose_first_failure(raft, "TestPersist12C").causes
     )
@@ -595,11 +559,10 @@ def test_source_skips_files_with_syntax_errors(tmp_path: Path) -> None:
 # --- output and records --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    "how", [("--sim",), ("--sim", "--trials", "2"), pytest.param((), marks=pytest.mark.slow)], ids=" ".join
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [("--sim",), ("--sim", "--trials", "2"), ()], ids=" ".join)
 def test_likely_causes_are_printed_and_recorded(lab: Lab, how: tuple[str, ...]) -> None:
-    lab.variant("    def ticker(self):\n        pass\n")
+    lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"))
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how, "--report", "out")
     said = "no server ever sent RequestVote in *"
     result.stdout.fnmatch_lines(["*- likely causes -*", said])
@@ -617,6 +580,7 @@ def test_passed_trial_has_no_likely_causes(lab: Lab) -> None:
     assert record["causes"] == []
 
 
+@pytest.mark.slow
 def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
     raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
     arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")
@@ -649,13 +613,14 @@ def test_one_standstill_hides_what_looks_like_a_server_that_does_not_react() -> 
 
 def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
     """Run a test that fails because no server asks for votes."""
-    lab.variant("    def ticker(self):\n        pass\n", "myraft.py")
+    lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"), "myraft.py")
     lab.solution(plugin, "changes.py")
     result = lab.run("-p", "changes", "-m", "2A", "-k", "Initial", "--raft", "myraft.py", *arguments)
     result.assert_outcomes(failed=1)
     return result
 
 
+@pytest.mark.slow
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
 from labrun.labs.lab2.diagnoses import DETECTORS

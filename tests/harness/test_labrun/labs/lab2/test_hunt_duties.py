@@ -20,6 +20,7 @@ from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats
 from labrun.scoring import ExtendedRules
 from labrun.trials.evidence import explain
 from labrun.trials.virtual_time import Window
+from support.changes import INHERITED, changed
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.solutions import solutions
@@ -80,6 +81,7 @@ def first_failure(name: str) -> tuple[Target, Outcome]:
     return target, next(outcome for seed in range(20) if (outcome := execute(target, scenario(part, steps), seed)).kind)
 
 
+@pytest.mark.slow_except("replicators_end_at_step_down")
 @pytest.mark.parametrize("name", MISTAKES)
 def test_only_a_duty_shows_the_mistake(name: str) -> None:
     target, failed = first_failure(name)
@@ -141,7 +143,11 @@ SLOW_FORMER_LEADER = """
 
 
 def test_slow_duty_is_only_a_warning(lab: Lab) -> None:
-    outcome = execute(Target(solutions(lab.variant(SLOW_FORMER_LEADER)), "2A"), scenario("2A", DEPOSED), 1)
+    outcome = execute(
+        Target(solutions(lab.solution(changed(INHERITED, methods=SLOW_FORMER_LEADER))), "2A"),
+        scenario("2A", DEPOSED),
+        1,
+    )
     assert (outcome.kind, list(outcome.warnings)) == (None, ["slow duty"])
     assert "starts no election" in outcome.warnings["slow duty"]
 
@@ -175,13 +181,21 @@ STICKY_WITH_UNEQUAL_TIMERS = """
 """
 
 
+@pytest.mark.slow_except("no-op")
 @pytest.mark.parametrize(
     "design",
     ["leases", "prevote_by_flag", "prevote_by_method", NO_OP, STICKY_WITH_UNEQUAL_TIMERS + NO_OP],
     ids=["leases", "prevote by flag", "prevote by method", "no-op", "sticky, unequal timers, no-op"],
 )
 def test_correct_design_does_its_duties(lab: Lab, design: str) -> None:
-    target = Target(solutions(SOLUTIONS / f"right/{design}.py" if design.isidentifier() else lab.variant(design)), "2C")
+    target = Target(
+        solutions(
+            SOLUTIONS / f"right/{design}.py"
+            if design.isidentifier()
+            else lab.solution(changed(INHERITED, methods=design))
+        ),
+        "2C",
+    )
     outcomes = [execute(target, scenario("2C", steps), seed) for steps in (DEPOSED, RESTARTED) for seed in range(2)]
     assert [(outcome.message, outcome.warnings) for outcome in outcomes] == [("", {})] * len(outcomes)
     assert any("check_leader" in line for outcome in outcomes for line in outcome.lines)
@@ -222,6 +236,7 @@ def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, plac
 # --- grading ---
 
 
+@pytest.mark.slow_except("off")
 @pytest.mark.parametrize("extended_rules", ["off", "list", "count", "all"])
 def test_hunt_checks_duties_only_with_a_setting_that_no_earlier_release_had(extended_rules: ExtendedRules) -> None:
     hunt = Hunt(Target(solutions(), "2A", extended_rules=extended_rules), 1, Amount(scenarios=4))
@@ -242,7 +257,7 @@ def test_grading_that_began_without_duties_keeps_its_rules(tmp_path: Path, capsy
 
     sends = "    def replicate(self, peer: int) -> None:\n"
     in_one_term = '        if vars(self).setdefault("led", self.currentTerm) != self.currentTerm:\n            return\n'
-    raft.write_text(REFERENCE.read_text().replace(sends, sends + in_one_term))
+    raft.write_text(changed(REFERENCE.read_text(), {sends: sends + in_one_term}))
     assert execute(Target(solutions(raft), "2A"), scenario("2A", DEPOSED), 1).kind is not None
     assert grade("count") == 0
     (result,) = json.loads((out / "grades.json").read_text())["submissions"]
@@ -251,6 +266,7 @@ def test_grading_that_began_without_duties_keeps_its_rules(tmp_path: Path, capsy
     assert "extended_rules was 'count', not 'all'" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_command_that_repeats_a_hunt_without_duties_says_so(lab: Lab) -> None:
     options = "--seed", "1", "--extended-rules", "count", "--report", "out"
     run_module("pytest", "-m", "2A", "--hunt", "1x", *options, cwd=lab.pytester.path)

@@ -23,6 +23,7 @@ from labrun.labs.lab2.hunt.habits import LONE_TERMS, OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.phrases import requests, stored
 from labrun.labs.lab2.hunt.situations import Boundary
+from support.changes import INHERITED, REFERENCE, changed, write_raft
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.solutions import solutions
@@ -36,14 +37,8 @@ NEVER_GIVES_UP = {"MAX_WAIT = 0.3": "MAX_WAIT = 100"}  # in the variation one-ca
 BEGINNING = (Step("await_leader"), Step("cast"))
 
 
-def changed(folder: Path, changes: dict[str, str], part: str = "2D", *, source: str = "") -> Target:
-    """Return the reference Raft, or another source, with some replacements."""
-    source = source or (REPOSITORY / "raft/raft.py").read_text()
-    for old, new in changes.items():
-        assert old in source
-        source = source.replace(old, new)
-    (folder / "changed.py").write_text(source)
-    return Target(solutions(folder / "changed.py"), part)
+def target_with(folder: Path, changes: dict[str, str], part: str = "2D", *, source: str = REFERENCE) -> Target:
+    return Target(solutions(write_raft(folder, changed(source, changes))), part)
 
 
 def redesigned(folder: Path, design: str, changes: dict[str, str] | None = None) -> Target:
@@ -51,7 +46,7 @@ def redesigned(folder: Path, design: str, changes: dict[str, str] | None = None)
     if design not in VARIATIONS:
         return Target(solutions(SOLUTIONS / f"{design}.py"), "2D")
     source = VARIATIONS[design].apply({Path(): (REPOSITORY / "raft/raft.py").read_text()})[Path()]
-    return changed(folder, changes or {}, source=source)
+    return target_with(folder, changes or {}, source=source)
 
 
 def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
@@ -66,19 +61,19 @@ def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
 )
 def test_pauses_scale_with_the_timers(tmp_path: Path, changes: dict[str, str], beat: float, timeout: float) -> None:
     scenario = Scenario("2A", 3, (Step("wait", beats=2), Step("wait", timeouts=2), Step("wait", pause=7)))
-    lines = execute(changed(tmp_path, changes, "2A"), scenario, 1).lines
+    lines = execute(target_with(tmp_path, changes, "2A"), scenario, 1).lines
     pauses = [float(line.removeprefix("cfg.sleep(").removesuffix(")")) for line in lines[:3]]
     assert pauses == [2 * beat, pytest.approx(2 * timeout, rel=0.2), 0.007]
 
 
 def test_messages_are_held_by_the_names_of_the_solution(tmp_path: Path) -> None:
     holds = [requests(LEADER, FOLLOWER, method) for method in OTHER_NAMES]
-    lines = execute(changed(tmp_path, OTHER_NAMES), Scenario("2D", 3, (*BEGINNING, *holds)), 1).lines
+    lines = execute(target_with(tmp_path, OTHER_NAMES), Scenario("2D", 3, (*BEGINNING, *holds)), 1).lines
     assert [line.split('"')[1] for line in lines if "hold_requests" in line] == list(OTHER_NAMES.values())
 
 
 def test_step_waits_for_a_slow_election(tmp_path: Path) -> None:
-    outcome = execute(changed(tmp_path, SLOW_ELECTIONS, "2B"), Scenario("2B", 3, (*BEGINNING, Step("burst"))), 1)
+    outcome = execute(target_with(tmp_path, SLOW_ELECTIONS, "2B"), Scenario("2B", 3, (*BEGINNING, Step("burst"))), 1)
     assert outcome.lines[0].endswith("# wait until there is a leader\n    cfg.sleep(0.02)")
     assert sum(step.pause for step in outcome.timed_steps) > 1000
     assert not outcome.has_missed_a_state
@@ -88,19 +83,20 @@ def test_step_waits_for_a_slow_election(tmp_path: Path) -> None:
 def test_step_knows_whether_a_follower_got_an_entry(tmp_path: Path, is_held: bool) -> None:
     holds = [requests(LEADER, FOLLOWER), requests(FOLLOWER)] if is_held else []
     scenario = Scenario("2B", 3, (*BEGINNING, *holds, Step("burst"), stored(FOLLOWER)))
-    outcome = execute(changed(tmp_path, {}, "2B"), scenario, 1)
+    outcome = execute(target_with(tmp_path, {}, "2B"), scenario, 1)
     assert (outcome.message, outcome.has_missed_a_state) == ("", is_held)
 
 
+@pytest.mark.slow
 def test_long_scenario_of_a_slow_raft_ends_within_the_time_limit(tmp_path: Path) -> None:
     scenario = Scenario("2A", 3, (Step("wait", timeouts=10),) * 10)
-    assert execute(changed(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).message == ""
+    assert execute(target_with(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).message == ""
 
 
 def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
     stored_steps = [["wait", 0, 1, 1000], ["hold_requests", 0, 1, 300, 1, 2, "AppendEntries"]]
     scenario = Scenario("2A", 3, tuple(itertools.starmap(Step, stored_steps)))
-    lines = execute(changed(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).lines
+    lines = execute(target_with(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).lines
     assert lines[:3] == ["cfg.sleep(1)", 'cfg.delays.hold_requests([0], [1], "AppendEntries")', "cfg.sleep(0.3)"]
 
 
@@ -110,7 +106,7 @@ def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("changes", [SLOW_ELECTIONS, FAST_HEARTBEATS | OTHER_NAMES], ids=["slow", "fast, renamed"])
 def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, changes: dict[str, str]) -> None:
-    target = changed(tmp_path, changes)
+    target = target_with(tmp_path, changes)
     for pattern in [*PLANS["2D"].patterns, *PLANS["2D"].boundaries]:
         for outcome in runs_of(target, pattern, 12):
             assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
@@ -138,9 +134,10 @@ def test_first_round_begins_with_the_patterns_that_are_new_in_its_part() -> None
     assert (is_late["late_votes"], is_late["older_snapshot"]) == (True, False)
 
 
+@pytest.mark.slow
 def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     """This Raft ignores Snapshot, which only the lab's tests notice."""
-    lab.variant("    def Snapshot(self, index, snapshot):\n        pass\n")
+    lab.solution(changed(INHERITED, methods="    def Snapshot(self, index, snapshot):\n        pass\n"))
     done = run_module("pytest", "-m", "2D", "--hunt", "12x", "--raft", "raft.py", "--seed", 1, cwd=lab.pytester.path)
     pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
         [
@@ -168,6 +165,7 @@ def test_probe_shows_the_traits(tmp_path: Path, design: str, changes: dict[str, 
     assert redesigned(tmp_path, design, changes).habits.lacks == lacks
 
 
+@pytest.mark.slow
 def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     raft = SOLUTIONS / "right/prevote_by_flag.py"
     done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
@@ -231,14 +229,14 @@ MISTAKES = [
     ("boundary", "right", "wrong"), MISTAKES, ids=[f"{b.position} {b.offset}" for b, *_ in MISTAKES]
 )
 def test_boundary_shows_a_mistake(tmp_path: Path, boundary: Boundary, right: str, wrong: str) -> None:
-    assert any(outcome.kind for outcome in runs_of(changed(tmp_path, {right: wrong}), pattern_for(boundary), 20))
+    assert any(outcome.kind for outcome in runs_of(target_with(tmp_path, {right: wrong}), pattern_for(boundary), 20))
 
 
 def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "MOST_RUNS", 0)
     right = "self.currentTerm = term\n            self.votedFor = None\n            self.persist()"
     wrong = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
-    hunt = Hunt(changed(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))
+    hunt = Hunt(target_with(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))
     (pattern,) = (pattern for pattern in PLANS["2C"].patterns if pattern.steps.__name__ == "forgotten_term")
     forgets = next(run for run in runs_of(hunt.target, pattern, 30) if run.kind == ("paper", "older term"))
     hunt.try_scenario(forgets.scenario, forgets.seed, number=1)
@@ -267,14 +265,15 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
     assert (len(runs), found.is_out_of_time) == (end, True)
 
 
+@pytest.mark.slow
 def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
-    target = changed(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
+    target = target_with(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
     failed = next(run for run in runs_of(target, pattern_for(Boundary("log end", -1)), 20) if run.kind)
     assert any("# wait until" in line for line in failed.lines)
     (lab.pytester.path / "test_scenario.py").write_text(
         target.plan.as_test(failed.scenario, failed.lines, f"seed={failed.seed}")
     )
-    done = run_module("pytest", "test_scenario.py", "--raft", "changed.py", cwd=lab.pytester.path)
+    done = run_module("pytest", "test_scenario.py", "--raft", "myraft.py", cwd=lab.pytester.path)
     trial = target.trial(failed.scenario, failed.seed, target.habits)
     with pytest.raises(Exception, match=r"at \d+\.\d+ s") as raised:
         trial.run()

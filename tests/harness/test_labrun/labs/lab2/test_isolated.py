@@ -13,6 +13,7 @@ from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.trial import IsolatedTrial
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from support.paths import SOLUTIONS
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
 
@@ -25,7 +26,8 @@ def fork_server() -> Iterator[None]:
     isolated_run.close()
 
 
-@pytest.mark.parametrize("clock", ["virtual", pytest.param("real", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("clock", ["virtual", "real"])
 def test_correct_raft_passes_with_isolate_option(lab: Lab, clock: str) -> None:
     options = ["--isolate", "--raft", REPOSITORY / "raft/raft.py", *(["--sim"] if clock == "virtual" else [])]
     result = lab.run("-m", "2A or 2B or 2C or 2D", "-k", " or ".join(TESTS), *options)
@@ -39,8 +41,9 @@ def test_correct_raft_passes_with_isolate_option(lab: Lab, clock: str) -> None:
     )
 
 
+@pytest.mark.slow
 def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> None:
-    broken = REPOSITORY / "tests/harness/staff/solutions/broken/calls_while_holding_the_lock.py"
+    broken = SOLUTIONS / "broken/calls_while_holding_the_lock.py"
     result = lab.run("-m", "2A", "-k", "TestReElection2A", "--raft", broken, "--sim", "--isolate", "--seed", 1)
     result.assert_outcomes(failed=1)
     cause = (
@@ -49,10 +52,11 @@ def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> Non
     result.stdout.fnmatch_lines(["*likely causes*", cause], consecutive=True)
 
 
+@pytest.mark.slow_except("7")
 @pytest.mark.parametrize("seed", [2, 7, 1637011656])
 def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     """The tickers of all servers wait for a lock that they hold. Some servers are asked for it again after their Kill."""
-    found = locate.find(REPOSITORY / "tests/harness/staff/solutions/broken/getstate_deadlocks.py", Path())
+    found = locate.find(SOLUTIONS / "broken/getstate_deadlocks.py", Path())
     test = REPOSITORY / "tests/test_2a.py", "TestInitialElection2A"
     trial = IsolatedTrial(Solutions.of(found), *test, seed, out=lambda line: None)
     with pytest.raises(AssertionError, match="has not returned"):

@@ -8,13 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from conftest import VARIANT
 from labrun.catalog.lab2 import LAB
 from labrun.labs.lab2.model.learning import vocabulary_of
 from labrun.labs.lab2.model.message_fields import Conventions, Numbering
+from labrun.trials.tools import tools_of
 from labrun.watchers.rule_check import RuleCheck
 from labwatch import Monitor
 from raft.raft import RequestVoteArgs, RequestVoteReply
+from support.changes import INHERITED, PLAIN, changed, write_raft
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
@@ -22,18 +23,9 @@ from support.virtual_trials import inspected
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
-PLAIN = (SOLUTIONS / "right/_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
 GROUP_COMMIT = (SOLUTIONS / "right/group_commit.py").read_text()
 
 Edits = dict[str, str]
-
-
-def write(folder: Path, source: str, *edits: Edits) -> Path:
-    for old, new in (pair for each in edits for pair in each.items()):
-        assert old in source, old
-        source = source.replace(old, new)
-    (file := folder / "myraft.py").write_text(source)
-    return file
 
 
 def replying(field: str, value: str, default: str = "0") -> Edits:
@@ -97,14 +89,14 @@ VOTES_FOR_ANY_LOG = {" and self.isUpToDate(args)": ""}
 @pytest.mark.parametrize("design", DESIGNS)
 def test_correct_raft_is_checked_with_its_conventions(tmp_path: Path, design: str) -> None:
     edits, conventions = DESIGNS[design]
-    run = observe_trial(write(tmp_path, PLAIN, *edits), "TestPersist12C", 1)
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, *edits)), "TestPersist12C", 1)
     assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], [])
     assert vocabulary_of(run.journal.events).conventions == conventions
 
 
 @pytest.mark.parametrize("design", DESIGNS)
 def test_unsaved_entry_is_found_with_any_conventions(tmp_path: Path, design: str) -> None:
-    run = observe_trial(write(tmp_path, PLAIN, *DESIGNS[design][0], SAVES_LATE), "TestPersist32C", 1)
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, *DESIGNS[design][0], SAVES_LATE)), "TestPersist32C", 1)
     assert "entry not saved" in run.rules
 
 
@@ -116,7 +108,7 @@ def test_no_op_at_the_beginning_is_no_offset(tmp_path: Path) -> None:
         ".Command, i) for i in range(first, self.commitIndex + 1)": ".Command, self.visible(i)) for i in range(first, self.commitIndex + 1) if self.log[i].Command",
         "    def persist(": "    def visible(self, i):\n        return sum(bool(entry.Command) for entry in self.log[: i + 1])\n\n    def persist(",
     }  # fmt: skip
-    run = observe_trial(write(tmp_path, PLAIN, no_ops), "TestBasicAgree2B", 1)
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, no_ops)), "TestBasicAgree2B", 1)
     assert (run.failure, run.monitor.broken) == (None, [])
     assert vocabulary_of(run.journal.events).conventions == Conventions()
     assert run.monitor.unchecked[0].startswith("not checked: logs, commitment and saved entries, because commands")
@@ -124,19 +116,21 @@ def test_no_op_at_the_beginning_is_no_offset(tmp_path: Path) -> None:
 
 def test_earlier_releases_learn_no_conventions(tmp_path: Path) -> None:
     monitor = Monitor(durable=True, virtual=True, extended=False)
-    monitor.see(observe_trial(write(tmp_path, PLAIN, SENTINEL, SAVES_LATE), "TestPersist32C", 1).journal.events)
+    monitor.see(
+        observe_trial(write_raft(tmp_path, changed(PLAIN, SENTINEL, SAVES_LATE)), "TestPersist32C", 1).journal.events
+    )
     assert monitor.broken == []
 
 
 def test_message_quotes_the_value_that_the_raft_has_sent(tmp_path: Path) -> None:
-    run = observe_trial(write(tmp_path, PLAIN, FROM_0, COMMITS_ALONE), "TestBasicAgree2B", 1)
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, FROM_0, COMMITS_ALONE)), "TestBasicAgree2B", 1)
     value, index = re.findall(r"sent LeaderCommit (\d+) \(index (\d+)\)", run.monitor.broken[0].message)[0]
     assert int(index) == int(value) + 1
 
 
 @pytest.mark.parametrize("edits", [FROM_0, LENGTH_IN_VOTES], ids=["from 0", "length"])
 def test_vote_for_an_older_log_is_found_with_other_indices(tmp_path: Path, edits: Edits) -> None:
-    raft = write(tmp_path, PLAIN, edits, VOTES_FOR_ANY_LOG)
+    raft = write_raft(tmp_path, changed(PLAIN, edits, VOTES_FOR_ANY_LOG))
     assert "vote for an older log" in observe_trial(raft, "TestRejoin2B", 1).rules
 
 
@@ -170,8 +164,8 @@ TRANSLATED = """
 @pytest.mark.parametrize("of_snapshots", [1, pytest.param(0, marks=pytest.mark.slow)])
 def test_snapshots_may_count_as_entries_do_or_as_the_service_does(tmp_path: Path, of_snapshots: int) -> None:
     shifts = {"PrevLogIndex": 1, "LeaderCommit": 1, "LastIncludedIndex": of_snapshots}
-    source = VARIANT.format(top=TRANSLATING.format(shifts=shifts), body=TRANSLATED)
-    run = observe_trial(write(tmp_path, source), "TestSnapshotInstall2D", 1)
+    source = changed(INHERITED, methods=TRANSLATED, top=TRANSLATING.format(shifts=shifts))
+    run = observe_trial(write_raft(tmp_path, source), "TestSnapshotInstall2D", 1)
     assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], [])
     assert vocabulary_of(run.journal.events).conventions.numbering("lastincludedindex").shift == of_snapshots
 
@@ -205,20 +199,20 @@ LAZY_DESIGNS = {  # edits of a Raft that saves after its reply, and what stays u
 @pytest.mark.parametrize("design", LAZY_DESIGNS)
 def test_success_may_acknowledge_less_than_was_sent(tmp_path: Path, design: str) -> None:
     edits, unchecked = LAZY_DESIGNS[design]
-    run = observe_trial(write(tmp_path, GROUP_COMMIT, edits), "TestPersist12C", 1)
+    run = observe_trial(write_raft(tmp_path, changed(GROUP_COMMIT, edits)), "TestPersist12C", 1)
     assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], unchecked)
 
 
 @pytest.mark.slow
 def test_reply_must_not_say_that_more_is_saved(tmp_path: Path) -> None:
-    raft = write(tmp_path, GROUP_COMMIT, {SAYS: "min(self.saved + 1, self.agreed)"})
+    raft = write_raft(tmp_path, changed(GROUP_COMMIT, {SAYS: "min(self.saved + 1, self.agreed)"}))
     assert "entry not saved" in observe_trial(raft, "TestUnreliableAgree2C", 1).rules
 
 
 @pytest.mark.parametrize("design", LAZY_DESIGNS)
 def test_leader_must_not_count_more_than_is_saved(tmp_path: Path, design: str) -> None:
     counts_successes = {"                self.advanceCommitIndex()": "                self.matchIndex[peer] = self.nextIndex[peer] - 1\n                self.advanceCommitIndex()"}  # fmt: skip
-    raft = write(tmp_path, GROUP_COMMIT, LAZY_DESIGNS[design][0], counts_successes)
+    raft = write_raft(tmp_path, changed(GROUP_COMMIT, LAZY_DESIGNS[design][0], counts_successes))
     assert "commits an unsaved entry" in observe_trial(raft, "TestPersist12C", 1).rules
 
 
@@ -232,6 +226,7 @@ MATCH_FROM_0 = {
 }
 
 
+@pytest.mark.slow_except("matchIndex begins at 0")
 @pytest.mark.parametrize(
     ("edits", "texts"),
     [
@@ -242,7 +237,7 @@ MATCH_FROM_0 = {
     ids=["correct", "matchIndex begins at 0", "saves late"],
 )
 def test_invariants_apply_to_a_raft_that_counts_from_0(tmp_path: Path, edits: list[Edits], texts: list[str]) -> None:
-    findings = inspected(write(tmp_path, PLAIN, *edits), "TestPersist32C").findings
+    findings = inspected(write_raft(tmp_path, changed(PLAIN, *edits)), "TestPersist32C").findings
     assert len(findings) == len(texts)
     assert all(text in finding.text for text, finding in zip(texts, findings, strict=True))
 
@@ -281,7 +276,7 @@ def test_refusal_of_an_older_term_has_the_newer_one(reply: PlainReply, then: str
 
 @pytest.mark.parametrize(("extended", "counts"), [("list", False), ("count", False), ("all", True)])
 def test_new_rules_count_only_if_a_policy_asks_for_all(extended, counts: bool) -> None:
-    rules = RuleCheck(FakeTrial().journal, LAB, durable=True, virtual=True, extended_rules=extended)
+    rules = RuleCheck(FakeTrial().journal, tools_of(LAB).rules(), durable=True, virtual=True, extended_rules=extended)
     assert rules.counts("refusal without the term") is rules.counts("commits an unsaved entry") is counts
     assert rules.counts("applies again") is (extended != "list")
 

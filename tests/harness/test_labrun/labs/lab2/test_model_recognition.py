@@ -10,12 +10,13 @@ from typing import Any
 import msgspec
 import pytest
 
+from conftest import REPOSITORY
 from labrun.labs.lab2.model.message_fields import Fields, kind_of, likely_kind
 from labrun.labs.lab2.model.recognition import recognise
 from labwatch import Monitor
 from labwatch import journal as j
-from support.observed_trial import BROKEN, REPOSITORY, observe_trial
-from support.paths import SOLUTIONS
+from support.observed_trial import observe_trial
+from support.paths import BROKEN, SOLUTIONS
 from support.renamed_messages import PAPER, Naming
 
 pytestmark = pytest.mark.filterwarnings("ignore")
@@ -139,6 +140,7 @@ def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str
     assert checked(NAMINGS[naming].rename(events)).broken == checked(events).broken != []
 
 
+@pytest.mark.slow
 def test_each_field_is_recognised_as_itself() -> None:
     found = recognise(TERSE.rename(recorded(REFERENCE, "TestSnapshotInstallCrash2D")))
     for paper, method in TERSE.methods.items():

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import find_variables
@@ -15,6 +14,7 @@ from labwatch.source import Source
 from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.lines import Line, describe
 from support.fake_raft_trial import FakeTrial
+from support.paths import SOLUTIONS
 from support.solutions import find_service
 
 RAFT = """
@@ -118,7 +118,7 @@ def test_unstarted_thread_is_blamed_only_if_it_leads_to_the_line(tmp_path: Path,
 
 
 def test_function_that_restores_the_term_is_no_setter() -> None:
-    places = places_in(Source([REPOSITORY / "tests/harness/staff/solutions/styles/without_kill.py"]))
+    places = places_in(Source([SOLUTIONS / "styles/without_kill.py"]))
     assert "isCurrent" in names(places.setters("term"))
     assert "readPersist" not in names(places.setters("term"))
 

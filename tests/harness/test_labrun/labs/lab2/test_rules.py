@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 
 import labgob
-from conftest import VARIANT
+from conftest import REPOSITORY
 from labrpc import Request
 from labrun.isolated.protocol.message_schema import declare, stand_in
 from labrun.labs.lab2.model.message_fields import Fields
@@ -27,9 +27,10 @@ from raft.raft import (
     RequestVoteArgs,
     RequestVoteReply,
 )
+from support.changes import INHERITED, PLAIN, changed
 from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending, apply_snapshot
-from support.observed_trial import BROKEN, REPOSITORY, observe_trial
-from support.paths import SOLUTIONS
+from support.observed_trial import observe_trial
+from support.paths import BROKEN, SOLUTIONS
 
 RIGHT = SOLUTIONS / "right"
 
@@ -1244,20 +1245,17 @@ TESTS = [
 ]
 
 
-QUICK = ("TestManyElections2A", "TestPersist12C")
-
-
-def cases(tests: list[str], *values: object) -> list[Any]:
-    """Parameters for each of the tests. The slow ones run only for a release."""
-    return [pytest.param(test, *values, marks=() if test in QUICK else pytest.mark.slow) for test in tests]
-
-
+@pytest.mark.slow_except(
+    "fills the term in before it follows-TestPersist12C",
+    "leaves the term out of a success-TestPersist12C",
+    "sends min(commitIndex, matchIndex)-TestPersist12C",
+)
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("test", cases(TESTS))
+@pytest.mark.parametrize("test", TESTS)
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_breaks_no_rule(tmp_path: Path, variant: str, test: str) -> None:
     raft = tmp_path / "variant.py"
-    raft.write_text(VARIANT.format(top=TOP, body=VARIANTS[variant]))
+    raft.write_text(changed(INHERITED, methods=VARIANTS[variant], top=TOP))
     run = observe_trial(raft, test, seed=1)
     assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], [])
 
@@ -1268,15 +1266,16 @@ UNCHECKED = {
 }
 
 
+@pytest.mark.slow_except("TestPersist12C-leases", "TestPersist12C-prevote_by_method", "TestPersist12C-prevote_by_flag")
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(
     ("test", "name"),
     [
-        *cases(TESTS, "prevote_by_flag"),
-        *cases(TESTS, "prevote_by_method"),
-        *cases(TESTS, "leases"),
-        *cases(TESTS[:1], "joins_its_rounds"),
-        *cases(TESTS[:5], "group_commit"),
+        *((test, "prevote_by_flag") for test in TESTS),
+        *((test, "prevote_by_method") for test in TESTS),
+        *((test, "leases") for test in TESTS),
+        *((test, "joins_its_rounds") for test in TESTS[:1]),
+        *((test, "group_commit") for test in TESTS[:5]),
     ],
 )
 def test_correct_raft_with_extensions_breaks_no_rule(test: str, name: str) -> None:
@@ -1303,16 +1302,18 @@ def test_whole_raft_in_snake_case_is_checked(tmp_path: Path) -> None:
 def nested(source: str) -> str:
     """Wrap the arguments in another message."""
     wrapped = "@dataclass\nclass Wrapped:\n    Body: AppendEntriesArgs = field(default_factory=AppendEntriesArgs)\n\n\n"
-    source = source.replace("@dataclass\nclass AppendEntriesReply:", f"{wrapped}@dataclass\nclass AppendEntriesReply:")
-    source = source.replace('"Raft.AppendEntries", args, reply', '"Raft.AppendEntries", Wrapped(args), reply')
+    source = changed(
+        source, {"@dataclass\nclass AppendEntriesReply:": f"{wrapped}@dataclass\nclass AppendEntriesReply:"}
+    )
+    source = changed(source, {'"Raft.AppendEntries", args, reply': '"Raft.AppendEntries", Wrapped(args), reply'})
     head = "def AppendEntries(self, args, reply):\n"
-    return source.replace(head, f"{head}        args = args.Body\n")
+    return changed(source, {head: f"{head}        args = args.Body\n"})
 
 
 @pytest.mark.filterwarnings("ignore")
 def test_nested_message_is_reported_as_not_checked(tmp_path: Path) -> None:
     raft = tmp_path / "other.py"
-    raft.write_text(nested((BROKEN / "_plain.py").read_text()) + "\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    raft.write_text(nested(PLAIN))
     for test in ("TestReElection2A", "TestRejoin2B"):
         run = observe_trial(raft, test, seed=1)
         assert (run.failure, run.monitor.broken, run.monitor.warnings) == (None, [], [])

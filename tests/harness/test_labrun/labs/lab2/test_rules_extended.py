@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from conftest import REPOSITORY
 from labrun.labs.lab2.diagnoses.rules import broken_rule
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.rules import EXTENDED_RULES
@@ -18,7 +19,8 @@ from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
-from support.observed_trial import BROKEN, REPOSITORY, observe_trial
+from support.observed_trial import observe_trial
+from support.paths import BROKEN
 from support.renamed_messages import Naming
 
 pytestmark = pytest.mark.filterwarnings("ignore")

@@ -13,25 +13,14 @@ from labrun.labs.lab2.steps.confirmation import confirmed_instances
 from labrun.trials.evidence import examined_trial, explain
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
+from support.changes import MARK, PLAIN, changed, marked_line, write_raft
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected, trial_of
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
-MARK = "  # the mistake"
-PLAIN = (SOLUTIONS / "right/_plain.py").read_text() + "\n\ndef Make(*args):\n    return make(Raft, *args)\n"
 REFERENCE = (REPOSITORY / "raft/raft.py").read_text()
 EVENT_LOOP = (SOLUTIONS / "styles/events.py").read_text()
-
-
-def write(folder: Path, source: str, edits: dict[str, str]) -> tuple[Path, int]:
-    """Write an edited Raft. Return its file, and the number of the line with MARK."""
-    for old, new in edits.items():
-        assert old in source, old
-        source = source.replace(old, new)
-    file = folder / "myraft.py"
-    file.write_text(source)
-    return file, next((n for n, line in enumerate(source.splitlines(), 1) if MARK in line), 0)
 
 
 def record(raft: Path, test: str, seed: int = 1, **options):
@@ -167,17 +156,16 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
         "snapshot not restored",
     ),
 }  # fmt: skip
-SLOW = ("TestManyElections2A", "TestReElection2A", "TestRejoin2B", "TestFailNoAgree2B", "TestUnreliableAgree2C")
 
 
-def cases(table):
-    return [pytest.param(name, marks=pytest.mark.slow) if row[2] in SLOW else name for name, row in table.items()]
-
-
-@pytest.mark.parametrize("mistake", cases(MISTAKES))
+@pytest.mark.slow_except(
+    "a voter keeps its term", "an event loop without locks discards its whole log", "Start does not save"
+)
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_invariant_blames_the_line_of_a_mistake(tmp_path, mistake):
     source, edits, test, kind = MISTAKES[mistake]
-    raft, line = write(tmp_path, source, edits)
+    raft = write_raft(tmp_path, changed(source, edits))
+    line = marked_line(raft)
     found = set()
     for seed in range(1, 5):
         found |= wrong_steps(*record(raft, test, seed))
@@ -187,12 +175,14 @@ def test_invariant_blames_the_line_of_a_mistake(tmp_path, mistake):
 
 
 def test_saving_is_not_required_before_part_2c(tmp_path):
-    raft, _ = write(tmp_path, PLAIN, UNSAVED_VOTE)
+    raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
     assert wrong_steps(*record(raft, "TestInitialElection2A")) == set()
 
 
+@pytest.mark.slow
 def test_raft_under_a_service_is_inspected(tmp_path):
-    raft, line = write(tmp_path, PLAIN, UNSAVED_VOTE)
+    raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
+    line = marked_line(raft)
     (found,) = inspected(raft, "TestOnePartition3A").findings
     assert (found.kind, found.place) == ("vote not saved", f"myraft.py:{line}")
     assert found.text.startswith("in the Raft: server ")
@@ -201,8 +191,10 @@ def test_raft_under_a_service_is_inspected(tmp_path):
 # --- the first wrong step of a failure ---
 
 
+@pytest.mark.slow
 def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
-    raft, line = write(tmp_path, *MISTAKES["a snapshot removes one entry too few"][:2])
+    raft = write_raft(tmp_path, changed(*MISTAKES["a snapshot removes one entry too few"][:2]))
+    line = marked_line(raft)
     run, error = record(raft, "TestSnapshotBasic2D")
     found = explain(run, [], error)
     assert found.kinds == ("snapshot moves entries",)
@@ -210,8 +202,10 @@ def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
     assert any("discardUpTo" not in fact for fact in found.facts[1:])  # the step's own facts are all there
 
 
+@pytest.mark.slow
 def test_wrong_step_without_an_effect_explains_no_failure(tmp_path):
-    raft, line = write(tmp_path, PLAIN, UNSAVED_VOTE | {"    rf.go(rf.applier)\n": ""})
+    raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE | {"    rf.go(rf.applier)\n": ""}))
+    line = marked_line(raft)
     run, error = record(raft, "TestPersist12C")
     assert wrong_steps(run, error) == {("vote not saved", line, "proved")}
     assert "first wrong step" not in str(explain(run, [], error).facts)
@@ -336,26 +330,23 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
 }  # fmt: skip
 
 
+@pytest.mark.slow_except(
+    "counts from 0 in its messages-TestPersist12C",
+    "appends no-ops, which its service does not see-TestPersist12C",
+    "saves no vote, and does not vote in a restored term-TestPersist12C",
+)
 @pytest.mark.parametrize(
-    "test", ["TestPersist12C", pytest.param("TestRejoin2B", marks=pytest.mark.slow)]
+    "test", ["TestPersist12C", "TestRejoin2B"]
 )  # fmt: skip
 @pytest.mark.parametrize("style", CORRECT)
 def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, test):
     edits, confirmed = CORRECT[style]
-    run, error = record(write(tmp_path, PLAIN, edits)[0], test)
+    run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
     assert error is None
     assert wrong_steps(run) == set()
     trial = examined_trial(run)
     instances = confirmed_instances(trial.state, trial, trial.variables)
     assert [name for name in confirmed.split() if not any(getattr(each, name).changes for each in instances)] == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("test", ["TestPersist32C", "TestSnapshotInit2D"])
-@pytest.mark.parametrize("raft", [REPOSITORY / "raft/raft.py", *sorted(SOLUTIONS.glob("styles/*.py"))], ids=lambda raft: raft.stem)  # fmt: skip
-def test_correct_raft_has_no_wrong_step(raft, test):
-    run, error = record(raft, test)
-    assert (error, wrong_steps(run)) == (None, set())
 
 
 def test_event_loop_may_take_a_lock_for_each_access_to_its_log(tmp_path):
@@ -368,12 +359,12 @@ def test_event_loop_may_take_a_lock_for_each_access_to_its_log(tmp_path):
             self.state.Log += rest
 """
     edits = {take: cut_and_restore + take, "        self.calls = []": "        self.small = threading.Lock()\n        self.calls = []"}  # fmt: skip
-    run, error = record(write(tmp_path, EVENT_LOOP, edits)[0], "TestBasicAgree2B")
+    run, error = record(write_raft(tmp_path, changed(EVENT_LOOP, edits)), "TestBasicAgree2B")
     assert (error, wrong_steps(run)) == (None, set())
 
 
 def test_race_detector_and_critical_sections_observe_the_same_trial(tmp_path):
-    raft, _ = write(tmp_path, PLAIN, {"        with self.mu:\n            return self.currentTerm,": "        if True:\n            return self.currentTerm,"})  # fmt: skip
+    raft = write_raft(tmp_path, changed(PLAIN, {"        with self.mu:\n            return self.currentTerm,": "        if True:\n            return self.currentTerm,"}))  # fmt: skip
     run, _ = record(raft, "TestInitialElection2A", race_share=0.1)
     assert run.findings.races
     terms = [change for change in run.recording.changes if change.field == "currentTerm" and not change.is_initial]

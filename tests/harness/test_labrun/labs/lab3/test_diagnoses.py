@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, VARIANT
 from labwatch.source import Source, code_patterns
+from support.changes import INHERITED, PLAIN, changed, write_raft, write_service
+from support.diagnosis import Diagnosed, diagnose
 from support.paths import SOLUTIONS
-from tools.check_causes import Diagnosed, diagnose
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -24,17 +24,6 @@ SNAPSHOTS = "TestSnapshotUnreliableRecoverConcurrentPartition3B"
 @pytest.fixture(autouse=True)
 def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
-
-
-def changed_service(folder: Path, changes: dict[str, str]) -> Path:
-    """Copy the reference service with some texts replaced, and return its server.py."""
-    sources = {name: (REPOSITORY / "kvraft" / name).read_text() for name in ("server.py", "client.py", "common.py")}
-    for old, new in changes.items():
-        assert any(old in source for source in sources.values()), old
-        sources = {name: source.replace(old, new) for name, source in sources.items()}
-    for name, source in sources.items():
-        (folder / name).write_text(source)
-    return folder / "server.py"
 
 
 def failures(solution: Path, test: str, seeds: range = range(1, 61)) -> Iterator[Diagnosed]:
@@ -134,14 +123,12 @@ MISTAKES = {
 }  # fmt: skip
 
 
-SLOW = ("keeps its old table", "keeps each operation", "pauses between operations", "compresses its commands")
-
-
-@pytest.mark.parametrize("mistake", [pytest.param(m, marks=[pytest.mark.slow] * (m in SLOW)) for m in MISTAKES])
+@pytest.mark.slow_except("decodes an empty snapshot")
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
     changes, test, said = MISTAKES[mistake]
     # A trial may show too little for this diagnosis, and get a more general one.
-    for found in itertools.islice(failures(changed_service(tmp_path, changes), test), 4):
+    for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
         if [bool(re.search(said, cause)) for cause in found.causes] == [True]:
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
@@ -149,23 +136,24 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
 
 def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
     changes, test, _ = MISTAKES["is never woken"]
-    (cause,) = diagnose(changed_service(tmp_path, changes), test, seed=1, recorded=False).causes
+    (cause,) = diagnose(write_service(tmp_path, "kvraft", changes), test, seed=1, recorded=False).causes
     assert re.search(r"has waited at server.py:\d+ for .* though its entry \d+ came out of applyCh", cause)
 
 
 @pytest.mark.slow
 def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_path: Path) -> None:
     """The old Raft goes on, and reaches terms that it can no longer save."""
-    service = changed_service(tmp_path, {"        self.rf.Kill()\n": ""})
+    service = write_service(tmp_path, "kvraft", {"        self.rf.Kill()\n": ""})
     assert diagnose(service, "TestPersistPartitionUnreliable3A", seed=1) == Diagnosed("", ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("raft", "test"),
     [
         ("broken/votes_for_older_logs.py", "TestPersistPartitionUnreliable3A"),
-        pytest.param("broken/commits_before_checking.py", "TestPersistPartitionUnreliable3A", marks=pytest.mark.slow),
-        pytest.param("broken/forgets_the_log_in_a_crash.py", "TestPersistOneClient3A", marks=pytest.mark.slow),
+        ("broken/commits_before_checking.py", "TestPersistPartitionUnreliable3A"),
+        ("broken/forgets_the_log_in_a_crash.py", "TestPersistOneClient3A"),
         ("broken/applies_out_of_order.py", "TestPersistPartitionUnreliable3A"),
         ("broken/keeps_the_snapshot_from_its_service.py", SNAPSHOTS),
         ("broken/votes_only_once_ever.py", PARTITIONS),
@@ -179,17 +167,14 @@ def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None
 
 @pytest.mark.slow
 def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> None:
-    source = (SOLUTIONS / "broken/_plain.py").read_text()
-    assert "            self.broadcast()\n            return len" in source
-    source = source.replace("            self.broadcast()\n            return len", "            return len")
-    (tmp_path / "myraft.py").write_text(f"{source}\n\ndef Make(*args):\n    return make(Raft, *args)\n")
+    write_raft(tmp_path, changed(PLAIN, {"self.broadcast()\n            return len": "return len"}))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSpeed3A").causes
     assert re.search(r"does Start wait for the next heartbeat.* See Start \(myraft.py:\d+\)", cause)
 
 
 @pytest.mark.slow
 def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
-    (tmp_path / "myraft.py").write_text(VARIANT.format(top="", body="    def Snapshot(self, *args):\n        pass\n"))
+    (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
     assert "See Snapshot (myraft.py:9) " in cause
 

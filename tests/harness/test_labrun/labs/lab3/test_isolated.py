@@ -37,7 +37,8 @@ def fork_server() -> Iterator[None]:
     run.close()
 
 
-@pytest.mark.parametrize("kind", [run.IsolatedTrial, pytest.param(run.RealTimeIsolatedTrial, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [run.IsolatedTrial, run.RealTimeIsolatedTrial])
 def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedTrial]) -> None:
     (tmp_path / "test_short.py").write_text(SHORT_TEST)
     raft = locate.find("tests/harness/staff/solutions/styles/without_kill.py", REPOSITORY)

@@ -205,6 +205,7 @@ def test_object_has_the_number_of_the_server_whose_persister_it_holds():
         assert number_of(server) == 7
 
 
+@pytest.mark.slow
 def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
@@ -234,6 +235,7 @@ def fails(trial: VirtualTrial) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestBasic", shardctrler=BROKEN / "configurations_share_their_groups.py"))
     assert re.search(r"configs\[1\].Groups\[2\]: absent -> .* \(configurations_share_their_groups.py:", failure.facts)
@@ -243,6 +245,7 @@ def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
 # --- inspections ---
 
 
+@pytest.mark.slow
 def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     findings = findings_of(trial_of(tmp_path, "TestMove", shardkv=BROKEN / "state_shares_dicts_with_the_log.py"))
     assert {finding.kind for finding in findings} == {"changes a command"}
@@ -251,12 +254,14 @@ def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     assert "Does that line run?" not in findings[0].text
 
 
+@pytest.mark.slow
 def test_inspection_warns_of_a_call_with_a_lock_that_handlers_need(tmp_path):
     mine = service(tmp_path, LOCKED_TRANSFER.format("mu"))
     (finding,) = findings_of(trial_of(tmp_path, "TestMove", shardkv=mine))
     assert (finding.kind, finding.place) == ("Call with a lock held", line_with("# the Call", mine))
 
 
+@pytest.mark.slow
 def test_lock_that_no_handler_needs_gets_no_warning(tmp_path):
     assert (
         findings_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_TRANSFER.format("sending")))) == ()

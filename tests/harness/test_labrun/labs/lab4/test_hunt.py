@@ -34,6 +34,7 @@ def run_pattern(hunted, steps, seed):
     return execute(hunted, Scenario(hunted.part, 3, tuple(steps(Random(seed)))), seed)
 
 
+@pytest.mark.slow
 def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
     steps = [Step("clients"), Step("join", roles=1), Step("leave", roles=1), Step("move", roles=2), Step("release")]
     steps += [Step("cut_leader", roles=CONTROLLER), Step("join", roles=2), Step("crash", roles=1)]
@@ -112,6 +113,7 @@ def test_pattern_finds_a_mistake_that_the_tests_rarely_catch(name, steps, messag
     assert any(message in run_pattern(hunted, steps, seed).message for seed in range(MAX_SEEDS))
 
 
+@pytest.mark.slow_except("balances_at_random-a configuration has changed")
 @pytest.mark.parametrize(
     ("name", "message"),
     [

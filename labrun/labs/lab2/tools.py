@@ -1,0 +1,59 @@
+"""The tools of lab 2, which know Raft."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from labrun.trials.tools import Tools
+from labrun.watchers.rule_check import RuleSet
+
+if TYPE_CHECKING:
+    from labrun.hunt.plan import Plan
+    from labrun.isolated.judge.judge import Judge
+    from labwatch.findings.evidence import Evidence
+    from labwatch.findings.finding import Detector
+    from labwatch.state.recorder import BeforeMake
+    from labwatch.views.narrator import Narrator
+
+
+class RaftTools(Tools):
+    def rules(self) -> RuleSet:
+        from labrun.labs.lab2.rules import EXTENDED_RULES, NEWEST_RULES, Monitor
+
+        return RuleSet(Monitor, EXTENDED_RULES, NEWEST_RULES)
+
+    def examine(self, evidence: Evidence) -> Any:
+        from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+
+        return TrialIndex(evidence)
+
+    def detectors(self) -> Sequence[Detector[Any]]:
+        from labrun.labs.lab2.diagnoses import DETECTORS
+
+        return DETECTORS
+
+    def inspections(self) -> Sequence[Detector[Any]]:
+        from labrun.labs.lab2.diagnoses import INSPECTIONS
+
+        return INSPECTIONS
+
+    def before_make(self, role: str) -> BeforeMake | None:
+        from labrun.labs.lab2.apply_messages import follow_channel
+
+        return follow_channel if role == "raft" else None
+
+    def narrator(self) -> type[Narrator[Any]]:
+        from labrun.labs.lab2.narrator import RaftNarrator
+
+        return RaftNarrator
+
+    def hunts(self) -> Mapping[str, Plan]:
+        from labrun.labs.lab2.hunt.parts import PLANS
+
+        return PLANS
+
+    def judge(self) -> type[Judge]:
+        from labrun.labs.lab2.isolated.judge import RaftJudge
+
+        return RaftJudge

@@ -1,0 +1,63 @@
+"""The tools of lab 4, which know about shards. The rules and the narrator are those of lab 2."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from labrun.labs.lab2.tools import RaftTools
+
+if TYPE_CHECKING:
+    from labrun.hunt.plan import Plan
+    from labrun.isolated.judge.judge import Judge
+    from labwatch import Journal
+    from labwatch.findings.evidence import Evidence
+    from labwatch.findings.finding import Detector
+
+
+class ControllerTools(RaftTools):
+    """The tools of part 4A."""
+
+    def examine(self, evidence: Evidence) -> Any:
+        from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial
+
+        return ShardedTrial(evidence)
+
+    def detectors(self) -> Sequence[Detector[Any]]:
+        from labrun.labs.lab4.diagnoses import DETECTORS_OF_CONTROLLER
+
+        return DETECTORS_OF_CONTROLLER
+
+    def inspections(self) -> Sequence[Detector[Any]]:
+        from labrun.labs.lab4.diagnoses import INSPECTIONS
+
+        return INSPECTIONS
+
+    def hunts(self) -> Mapping[str, Plan]:
+        from labrun.labs.lab4.hunt.parts import PLANS
+
+        return PLANS
+
+    def judge(self) -> type[Judge]:
+        from labrun.labs.lab4.isolated.judge import ControllerJudge
+
+        return ControllerJudge
+
+
+class ShardTools(ControllerTools):
+    """The tools of part 4B."""
+
+    def detectors(self) -> Sequence[Detector[Any]]:
+        from labrun.labs.lab4.diagnoses import DETECTORS
+
+        return DETECTORS
+
+    def tracks(self, trial: Any, journal: Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
+        from labrun.labs.lab4.ownership import describe_ownership
+
+        return describe_ownership(trial, journal, evidence)
+
+    def judge(self) -> type[Judge]:
+        from labrun.labs.lab4.isolated.judge import ShardJudge
+
+        return ShardJudge

@@ -1,0 +1,92 @@
+"""Explain a trial as --sim does, and compare its likely causes with a solution's docstring (tools/check_causes.py)."""
+
+from __future__ import annotations
+
+import ast
+import functools
+import re
+import warnings
+from pathlib import Path
+from typing import NamedTuple
+
+from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun import HOME
+from labrun.catalog import LABS
+from labrun.catalog.record import Lab
+from labrun.record import COSTLY, cause_of, message_of
+from labrun.solution import locate
+from labrun.solution.solutions import Solutions
+from labrun.trials.evidence import explain
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial
+
+
+class Diagnosed(NamedTuple):
+    """A trial, and its likely causes."""
+
+    message: str  # of the failure; "" if the trial has passed
+    causes: tuple[str, ...] = ()
+    kinds: tuple[str, ...] = ()  # of the causes
+
+
+class Raft(NamedTuple):
+    path: Path
+    tests: tuple[str, ...]  # that fail
+    expected: tuple[str, ...]  # the kinds of correct diagnoses; () for a correct Raft
+    messages: tuple[str, ...] = ()  # parts of messages that need no diagnosis
+
+
+def is_service(path: Path) -> bool:
+    return any(name in path.read_text() for name in ("StartKVServer", "StartServer"))
+
+
+@functools.cache
+def lab_and_file_of(test: str) -> tuple[Lab, Path]:
+    files = ((lab, lab.tests / part.file) for lab in LABS for part in lab.parts)
+    return next((lab, file) for lab, file in files if f"def {test}(" in file.read_text())
+
+
+@paused_garbage_collector()
+def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, recorded: bool = True) -> Diagnosed:
+    """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
+
+    The lab's other pieces are references. Unless `recorded`, the causes are those that real threads would get.
+    """
+    lab, file = lab_and_file_of(test)
+    own = lab.subject if is_service(path) else lab.pieces[0]
+    found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
+    trial = VirtualTrial(
+        found, file, test, seed, lambda line: None, keep_journal=True, paper=True, paper_only_warns=True
+    )
+    message, error = "", None
+    with warnings.catch_warnings(record=True) as seen:
+        warnings.simplefilter("always")
+        try:
+            trial.run()
+        except Exception as e:
+            message, error = message_of(e) or repr(e), e
+    if trial.journal is None or not (message or if_passed):
+        return Diagnosed(message, ())
+    assert not trial.journal.failures, trial.journal.failures
+    if recorded and error is not None and cause_of(error) not in COSTLY:
+        trial.record_changes(LabTest(), error)
+    explanation = explain(trial, seen, error)
+    return Diagnosed(message, explanation.causes, explanation.kinds)
+
+
+def read(path: Path) -> Raft:
+    """A Raft, with what its docstring says of it."""
+    text = ast.get_docstring(ast.parse(path.read_bytes())) or ""
+    tests = re.findall(r"^(?:Caught by|Test): (Test\w+)", text, re.MULTILINE)
+    expected, messages = (tuple(re.findall(rf"^{key}: (.+)$", text, re.MULTILINE)) for key in ("Cause", "Message"))
+    return Raft(path.resolve(), tuple(dict.fromkeys(tests)), expected, messages)
+
+
+def verdict(raft: Raft, found: Diagnosed) -> str:
+    """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
+    is_right = not raft.tests or raft.path.parent.name == "right"
+    if (found.message or is_right) and not set(found.kinds) <= set(raft.expected):
+        return "wrong"
+    if not found.message:
+        return ""
+    return "correct" if found.causes or any(text in found.message for text in raft.messages) else "none"

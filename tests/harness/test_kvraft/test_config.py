@@ -1,0 +1,183 @@
+"""Tests of kvraft.config with scripted servers and clerks."""
+
+import functools
+import itertools
+import threading
+
+import pytest
+
+from kvraft._harness.history import Judgement
+from kvraft._harness.operation import Operation
+from kvraft._harness.workers import Workers
+from kvraft.config import Trial
+from support.scripted_servers import MAKERS, Clerk, Raft, Server, raises, reached_by, save
+
+
+def make_config(makers=None, **options):
+    return Trial.of(MAKERS | (makers or {}), "seed", print).make_config(3, **options)
+
+
+@pytest.fixture
+def cfg():
+    cfg = make_config(maxraftstate=10)
+    ticks = itertools.count()
+    cfg.seconds = lambda: next(ticks) / 1000
+    yield cfg
+    cfg.cleanup()
+
+
+@pytest.fixture
+def client(cfg):
+    return cfg.makeClient(cfg.All())
+
+
+@pytest.mark.parametrize("unreliable", [False, True])
+def test_network_and_servers_get_the_tests_options(unreliable):
+    with make_config(unreliable=unreliable, maxraftstate=7) as cfg:
+        assert (cfg.net._reliable, cfg.net._long_delays, cfg.servers[0].arguments) == (not unreliable, False, (7,))
+
+
+@pytest.mark.parametrize("start", [type("Server", (Server,), {"Kill": None}), Raft], ids=["no Kill", "no rf"])
+def test_server_needs_kill_and_a_raft(start):
+    with raises("StartKVServer must return a server with a method Kill and its Raft as rf"):
+        make_config({"service": start})
+
+
+def test_log_may_have_eight_times_maxraftstate(cfg):
+    save(cfg, 2, state=80, snapshot=1000)
+    cfg.check_log_size()
+    assert cfg.SnapshotSize() == 1000
+    save(cfg, 1, state=81)
+    with raises(r"logs were not trimmed \(81 > 8\*10\)"):
+        cfg.check_log_size()
+
+
+def test_leader_of_the_newest_term_is_put_into_the_minority(cfg):
+    assert (cfg.Leader(), cfg.make_partition()) == (None, ([1, 2], [0]))
+    cfg.ShutdownServer(0)
+    cfg.rafts[1].state, cfg.rafts[2].state = (3, True), (2, True)
+    assert (cfg.Leader(), cfg.make_partition()) == (1, ([0, 2], [1]))
+
+
+def test_partition_separates_servers_but_not_clerks(cfg, client):
+    cfg.disconnect(1)
+    cfg.partition([0, 1], [2])
+    assert all(cfg.connected)
+    assert [reached_by(rf.peers) for rf in cfg.rafts] == [[0, 1], [0, 1], [2]]
+    assert reached_by(client.clerk.ends) == [0, 1, 2]
+    cfg.ConnectAll()
+    assert reached_by(cfg.rafts[2].peers) == [0, 1, 2]
+
+
+def test_clerk_reaches_only_its_servers(cfg):
+    client = cfg.makeClient([1])
+    assert reached_by(client.clerk.ends) == [1]
+    cfg.ConnectClient(client, [2])
+    assert reached_by(client.clerk.ends) == [1, 2]
+
+
+def test_get_must_return_the_expected_string(client):
+    client.clerk.answer = "1"
+    client.check("a", "1")
+    with raises(r"Get\(a\): expected:\n12\nreceived:\n1"):
+        client.check("a", "12")
+    client.clerk.answer = b"1"
+    with raises("Get must return a string, not b'1'"):
+        client.Get("a")
+
+
+def test_history_with_a_stale_value_fails(cfg, client):
+    client.Put("a", "1")
+    client.clerk.answer = "1"
+    client.Get("a")
+    client.Append("a", "2")
+    cfg.check_history()
+    client.Get("a")
+    with raises("history is not linearizable"):
+        cfg.check_history()
+
+
+def test_history_that_cannot_be_decided_fails(cfg, monkeypatch):
+    monkeypatch.setattr("kvraft._harness.clerk_config.judge", lambda history, pause: Judgement("unknown"))
+    with raises("the linearizability check did not finish") as failure:
+        cfg.check_history()
+    assert failure.value.cause == "unknown"
+
+
+def test_history_of_a_hunts_clients_is_checked(cfg, monkeypatch):
+    monkeypatch.setattr(cfg, "_use_random_key", lambda client, counts: cfg.sleep(0.001))
+    monkeypatch.setattr(Clerk, "Get", lambda clerk, key: "never written")
+    cfg.start_clients(2)
+    with raises("history is not linearizable"):
+        cfg.finish_clients()
+    assert cfg._workers.done.is_set()
+
+
+@pytest.mark.parametrize(("called", "healed"), [(5, 1), (1, 5)])
+def test_operation_has_ten_seconds_with_all_servers(cfg, client, called, healed):
+    cfg.partition([0], [1, 2])
+    cfg.seconds = lambda: healed
+    cfg.ConnectAll()
+    client.call = Operation("Get", "a", "", 0, called)
+    cfg.seconds = lambda: 15
+    client.check_progress()
+    cfg.seconds = lambda: 15.001
+    with raises(r"Get\('a'\) has not returned"):
+        client.check_progress()
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        lambda cfg: cfg.partition([0], [1, 2]),
+        lambda cfg: cfg.disconnect(0),
+        lambda cfg: (cfg.crash1(0), cfg.connect(0)),
+    ],
+    ids=["partition", "disconnected", "down"],
+)
+def test_operation_has_no_limit_during_a_fault(cfg, client, fault):
+    client.call = Operation("Get", "a", "", 0, 0)
+    fault(cfg)
+    cfg.seconds = lambda: 100
+    client.check_progress()
+
+
+def test_operation_that_has_returned_has_no_limit(cfg, client):
+    client.Get("a")
+    cfg.seconds = lambda: 100
+    client.check_progress()
+
+
+@pytest.mark.parametrize("caller", ["test", "thread", "worker"])
+def test_wait_for_a_hanging_operation_fails(cfg, client, caller):
+    def get(key):
+        cfg.seconds = lambda: 100
+        began.set()
+        over.wait()
+        return ""
+
+    began, over, client.clerk.Get = threading.Event(), threading.Event(), get
+    wait = functools.partial(client.Get, "a")
+    if caller == "thread":
+        wait = functools.partial(cfg.join, cfg.spawn("reader", wait), client)
+    elif caller == "worker":
+        wait = Workers(cfg, 1, lambda client, number: client.Get("a"), clients=[client]).stop
+        began.wait()
+    with raises(r"Get\('a'\) has not returned"):
+        wait()
+    over.set()
+
+
+def test_wait_for_gives_a_thread_its_time_and_raises_its_failure(cfg):
+    thread = threading.Timer(0.05, cfg.fail, ["wrong"])
+    thread.start()
+    with raises("wrong"):
+        cfg.wait_for(thread, 60)
+    with raises("wrong"):
+        cfg.check_history()
+
+
+def test_exception_in_a_clerk_fails_the_test(client):
+    client.clerk.Get = {}.__getitem__
+    with raises("thread 'client 0' died: KeyError"):
+        client.Get("a")

@@ -1,0 +1,26 @@
+"""A fixture for all tests of the grader."""
+
+from collections.abc import Iterator
+from unittest.mock import patch
+
+import pytest
+
+from labgrade.base import selection
+from labgrade.base.policy import Grading
+from labrun.worker.exchange import Listing
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _shared_listings() -> Iterator[None]:
+    """Let the grader list each selection of the lab's own tests only once, because it starts pytest to do so."""
+    list_tests, listings = selection._list_tests, {}
+
+    def list_once(grading: Grading) -> Listing:
+        if grading.tests or grading.lab:
+            return list_tests(grading)
+        key = grading.parts, *selection.files_of_lab(grading)
+        listings[key] = listings.get(key) or list_tests(grading)
+        return listings[key]
+
+    with patch.object(selection, "_list_tests", list_once):
+        yield
