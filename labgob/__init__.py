@@ -28,7 +28,12 @@ What callers may rely on:
   field typed `int` holds at most 64 bits.
 - A value in a field typed `Any` arrives equal and with its type: None, bool, int of any size, float, str, bytes, list,
   tuple, dict, set, and dataclasses that were passed to `Register`. So does a list, dict or tuple that is encoded on its
-  own, such as a log of tuples, if it is decoded as `list`, `dict`, `tuple` or `Any`.
+  own, such as a log of tuples, if it has only these types and is decoded as `list`, `dict`, `tuple` or `Any`.
+- Any other class, such as an Enum, must be named: `Decode(list[Status])`. With a bare `list`, the elements arrive as
+  plain values, and a `LabgobWarning` names the type to write. It does not increment `errorCount`. Only `Decode` can
+  warn of this, not `decode`, and only for a value of less than 1 MB.
+- A container arrives as the type that its annotation names: a `Counter` in a field typed `dict` as a dict, and a tuple
+  in a field typed `list` or `Sequence` as a list.
 - A value that cannot be encoded or decoded raises `LabgobError`, which names the type and the field (`$.Term`). Reading
   past the end of the data raises it, too.
 - Decoding never runs code that the data chooses.
@@ -53,6 +58,7 @@ from typing import Any, BinaryIO
 import msgspec
 
 from labgob.annotations import (  # noqa: F401 - earlier releases offer all of them here
+    check_field_names,
     dataclass_in,
     field_types,
     is_foreign,
@@ -63,8 +69,9 @@ from labgob.annotations import (  # noqa: F401 - earlier releases offer all of t
     without_none,
 )
 from labgob.error_messages import describe_undecodable, describe_unencodable
-from labgob.errors import LabgobError, LabgobWarning
-from labgob.packing import ZERO_TYPES, encoder, pack_alone, register, registered, struct_packer
+from labgob.errors import LabgobError, LabgobWarning, warn_of_change
+from labgob.headers import checksum, read_header, write_header, written_types
+from labgob.packing import ZERO_TYPES, encoder, lost_type, pack_alone, register, registered, struct_packer
 from labgob.unpacking import (
     UNDECODABLE,
     convert,
@@ -75,6 +82,7 @@ from labgob.unpacking import (
     struct_filler,
     zero,
 )
+from labgob.value_types import ValueType, is_bare
 
 __all__ = [
     "LabDecoder",
@@ -97,6 +105,7 @@ __all__ = [
 ]
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
+
 
 errorCount = 0
 """How many mistakes were noticed in this process so far, including those without a warning."""
@@ -129,7 +138,7 @@ class LabEncoder:
     def Encode(self, value: Any) -> None:
         """Append `value`. If it cannot be encoded, write nothing and raise LabgobError."""
         data = encode(value)
-        self._w.write(len(data).to_bytes(4, "big") + data)
+        self._w.write(write_header(len(data), lost_type(value)) + data)
 
 
 class LabDecoder:
@@ -150,13 +159,21 @@ class LabDecoder:
                 f"labgob: Decode takes a type, not the value {target!r:.40}, and returns what it has read: "
                 f"write `x = d.Decode({example})`, not `d.Decode(x)`"
             )
-        length = self._r.read(4)
-        data = self._r.read(int.from_bytes(length, "big"))
-        if len(length) < 4 or len(data) < int.from_bytes(length, "big"):
+        header = self._r.read(4)
+        length, of_type = read_header(header)
+        data = self._r.read(length)
+        if len(header) < 4 or len(data) < length:
             raise LabgobError(f"labgob: no more data where {name_of(target)} was to be decoded")
         if dataclasses.is_dataclass(target) and not isinstance(target, type):
             return fill(data, target)
-        value = decode(data, target)
+        try:
+            value = decode(data, target)
+        except LabgobError as e:
+            written = f"; the value was encoded as `{written_types[of_type]}`" if of_type in written_types else ""
+            raise LabgobError(f"{e}{written}") from None
+        if of_type and is_bare(target) and checksum(got := ValueType(value).annotation) != of_type:
+            advice = f"write `d.Decode({written_types[of_type]})`" if of_type in written_types else "pass its full type"
+            warn_of_change(f"Decode({name_of(target)}) returns `{got}`, but another type was encoded: {advice}")
         if registered and type(value) in (list, tuple, dict) and dataclass_in(target) is None:
             for cls in _classes_in(value).intersection(registered.values()):
                 _allow_use_as_dict(cls)
@@ -175,6 +192,7 @@ def RegisterName(name: str, T: type) -> None:
     """
     if not (isinstance(T, type) and dataclasses.is_dataclass(T)):
         raise LabgobError(f"labgob: Register takes a dataclass, not {T!r}")
+    check_field_names(T)
     known = registered.get(name)
     # The harness loads the solution again for each test. So a class with the same module and name is the same class.
     if known and (known.__module__, known.__qualname__) != (T.__module__, T.__qualname__):

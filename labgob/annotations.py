@@ -27,13 +27,7 @@ _CONCRETE: dict[Any, type] = {  # what msgspec decodes for an abstract class
 def field_types(T: Any) -> dict[str, Any]:
     """Return the annotations of a class's fields. For `Entry[int]`, they contain int instead of the type parameter."""
     cls = typing.get_origin(T) or T
-    for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
-        # Python evaluates `Role: Role = Role.FOLLOWER` after it has stored the default under the name Role.
-        if field.type is field.default and field.name in vars(sys.modules.get(cls.__module__, cls)):
-            raise LabgobError(
-                f"labgob: the field {field.name} of {name_of(cls)} hides the type of the same name: rename the field, "
-                "or begin the file with `from __future__ import annotations`"
-            )
+    check_field_names(cls)
     try:
         try:
             hints = typing.get_type_hints(cls)
@@ -49,6 +43,17 @@ def field_types(T: Any) -> dict[str, Any]:
         ) from None
     arguments = dict(zip(getattr(cls, "__parameters__", ()), typing.get_args(T), strict=False))
     return {name: _substitute(hint, arguments) for name, hint in hints.items()} if arguments else hints
+
+
+def check_field_names(cls: Any) -> None:
+    """Raise LabgobError for `Role: Role = ...`, where Python stores the default before it evaluates the annotation."""
+    for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
+        is_default = field.type is field.default and field.name in vars(sys.modules.get(cls.__module__, cls))
+        if is_default or any(part is field for part in (field.type, *typing.get_args(field.type))):
+            raise LabgobError(
+                f"labgob: the field {field.name} of {name_of(cls)} hides the type of the same name: rename the field, "
+                "or begin the file with `from __future__ import annotations`"
+            )
 
 
 def _substitute(hint: Any, arguments: dict[Any, Any]) -> Any:

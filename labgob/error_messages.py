@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
+import enum
+import re
 import typing
 from typing import Any
 
 from labgob.annotations import field_types, is_foreign, is_named_tuple, name_of, without_none
 from labgob.packing import encoder, pack_value, packer, registered, same, struct_packer
+from labgob.value_types import CONTAINERS, ValueType
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -21,6 +24,9 @@ def describe_unencodable(value: Any, error: Exception) -> str:
         problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
     elif annotation is list:
         problem = f"contains {name_of(type(part))}: write `list[{type(part).__name__}]`, not `list`"
+    elif isinstance(part, (enum.Enum, *CONTAINERS)) and isinstance(error, TypeError):
+        written = type(part).__name__ if isinstance(part, enum.Enum) else ValueType(part).annotation
+        problem = f"holds {name_of(type(part))}, which its field's type must name: write `{written}` there"
     return f"labgob: cannot encode {name_of(type(value))}: {path} {problem}"
 
 
@@ -29,6 +35,8 @@ def describe_undecodable(T: Any, error: Exception, path: str = "$") -> str:
     text = str(error)
     if "`InitVar`" in text:
         text += ": pass this value to a function that creates the message"
+    if found := re.search(r"Expected `collections.(OrderedDict|defaultdict|Counter|deque)`, got `(\w+)`", text):
+        text = text.replace(found[0], f"{found[0]}: write `{found[2]}` in place of `{found[1]}`, and convert it")
     text = text.replace(" - at `$", f" - at `{path}", 1) if " - at `$" in text else f"{text} - at `{path}`"
     return f"labgob: cannot decode {name_of(T)}: {text}"
 
@@ -46,6 +54,8 @@ def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         hints = field_types(type(value))
         parts = [(f"{path}.{name}", getattr(value, name), hints[name]) for name in struct_packer(type(value)).public]
+    elif hint is Any and type(value) not in (list, tuple, dict, set):
+        return path, value, None
     elif isinstance(value, dict):
         parts = [(f"{path}[{key!r}]", part, of_element) for key, part in value.items()]
     elif isinstance(value, (list, tuple, set)):

@@ -22,8 +22,8 @@ class LabgobError(Exception):
 class LabgobWarning(UserWarning):
     """A mistake that loses data silently.
 
-    `kind` is "private" or "undeclared" for a field that is not sent, and "used" for decoding into an instance that
-    holds data. `cls` and `field` are the names of the class and its field.
+    `kind` is "private" or "undeclared" for a field that is not sent, "used" for decoding into an instance that holds
+    data, and "changed" for a value that loses its class. `cls` and `field` are the names of the class and its field.
     """
 
     __module__ = "labgob"
@@ -34,14 +34,20 @@ class LabgobWarning(UserWarning):
 
 
 def warn(warning: LabgobWarning, *, silent: bool = False) -> None:
-    """Count a mistake and, unless `silent`, issue the warning at the line that called labgob or labrpc.
-
-    Frames of modules that set `__tracebackhide__` are skipped, as they belong to the harness.
-    """
+    """Count a mistake and, unless `silent`, issue the warning."""
     with _counting:
         labgob.errorCount += 1
-    if silent:
-        return
+    if not silent:
+        _issue(warning)
+
+
+def warn_of_change(problem: str) -> None:
+    """Warn that a value does not arrive equal. It counts as no mistake, because a solution may convert it back."""
+    _issue(LabgobWarning(f"labgob warning: {problem}", "changed"))
+
+
+def _issue(warning: LabgobWarning) -> None:
+    """Warn at the line that called labgob or labrpc. Modules that set `__tracebackhide__` belong to the harness."""
     depth, frame = 1, sys._getframe()
     while frame.f_back and (
         frame.f_globals["__name__"].partition(".")[0] in ("labgob", "labrpc")

@@ -19,14 +19,16 @@ from typing import Any
 import msgspec
 from msgspec.msgpack import Ext
 
-from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, without_names, without_none
-from labgob.errors import LabgobWarning, warn
+from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, name_of, without_names, without_none
+from labgob.errors import LabgobWarning, warn, warn_of_change
 from labgob.long_lists import BlockCache
+from labgob.value_types import CONTAINERS, ValueType, base_of, is_bare
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
 ZERO_TYPES = (bool, int, float, str, bytes, list, tuple, dict, set, frozenset, type(None))
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
+_SCALARS = _PLAIN | {int}
 _ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
 TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
 
@@ -86,6 +88,8 @@ class StructPacker:
     def pack(self, value: Any) -> Any:
         """Return the fields to send, by name. A value of another class is packed as such; the receiver checks it."""
         if type(value) is not self.cls:
+            if isinstance(value, self.cls):
+                _warn_of_field(type(value).__name__, self.cls.__name__)
             return pack_value(value)
         held: Any = value.__dict__ if self._has_dict else ()
         if len(held) != self._length:
@@ -153,7 +157,7 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
     if kind in (typing.Union, types.UnionType):
         if Any in typing.get_args(hint):
             return _pack_any
-        return pack_value if any(map(packer, typing.get_args(hint))) else None
+        return functools.partial(_pack_union, hint) if any(map(packer, typing.get_args(hint))) else None
     if kind in _ARRAYS:
         packers = [packer(arm) for arm in typing.get_args(hint) or [Any] if arm is not ...]
         if not any(packers):
@@ -166,9 +170,37 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
             else value
         )
     if kind is dict:
-        pack_item = packer((typing.get_args(hint) or (Any, Any))[1]) or same
-        return lambda value: {k: pack_item(v) for k, v in value.items()} if isinstance(value, dict) else value
+        return _dict_packer(hint, *typing.get_args(hint) or (Any, Any))
     return None
+
+
+def _dict_packer(hint: Any, key: Any, item: Any) -> Callable[[Any], Any]:
+    pack_item, has_bare_keys = packer(item) or same, is_bare(key)
+
+    def pack_dict(value: Any) -> Any:
+        if not isinstance(value, dict):
+            return value
+        has_odd_keys = has_bare_keys and not _SCALARS.issuperset(map(type, value))
+        if has_odd_keys and set(map(base_of, ValueType(tuple(value)).classes)) - _SCALARS != {tuple}:
+            _warn_of_field(ValueType(value).annotation, name_of(hint))
+        return {k: pack_item(v) for k, v in value.items()}
+
+    return pack_dict
+
+
+def _pack_union(hint: Any, value: Any) -> Any:
+    """Pack a value as its arm of a union demands."""
+    for arm in typing.get_args(hint):
+        if kind_of(arm) in CONTAINERS and isinstance(value, kind_of(arm)):
+            try:
+                return (packer(arm) or same)(value)
+            except TypeError:  # earlier releases sent it, so this is no error
+                _warn_of_field(ValueType(value).annotation, name_of(hint))
+    return pack_value(value)
+
+
+def _warn_of_field(held: str, declared: str) -> None:
+    warn_of_change(f"a field typed `{declared}` holds `{held}`, which does not arrive equal: give it the type `{held}`")
 
 
 def _array_packer(pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
@@ -234,7 +266,31 @@ def pack_value(value: Any) -> Any:
         return {k: pack_value(v) for k, v in value.items()}
     if is_foreign(kind):
         return (packer(kind) or same)(value)
+    if base_of(kind) in CONTAINERS and any(map(_has_bare_field, ValueType(value).classes)):
+        try:  # msgspec encodes a subclass by itself, but would not send the types in such a field
+            return pack_value(base_of(kind)(value))
+        except TypeError as e:
+            warn_of_change(f"a field inside a {kind.__name__} does not arrive equal ({e}): give it its full type")
     return _pack_items(kind, value) if is_named_tuple(kind) else value
+
+
+def _has_bare_field(hint: Any, *outer: Any) -> bool:
+    """Whether a class in an annotation has a field such as `Command: Any`, at any depth."""
+    if hint in outer:
+        return False
+    has_fields = hasattr(hint, "__dataclass_fields__") or is_named_tuple(hint)
+    fields = field_types(hint).values() if has_fields else ()
+    inner = (*fields, *typing.get_args(hint))
+    return any(map(is_bare, fields)) or any(_has_bare_field(part, *outer, hint) for part in inner)
+
+
+def lost_type(value: Any) -> str:
+    """Return the annotation of a value if its encoded form does not tell its classes, or else ""."""
+    if type(value) in _SCALARS:
+        return ""
+    found = ValueType(value)
+    unknown = found.classes.difference(_SCALARS, (list, tuple, dict, set), _registered_names)
+    return found.annotation if unknown or type(value) in _registered_names else ""
 
 
 def pack_alone(value: Any) -> Any:

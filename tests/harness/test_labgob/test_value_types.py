@@ -1,0 +1,138 @@
+"""A value arrives equal, or labgob names the type to write."""
+
+import enum
+import io
+import random
+import warnings
+from collections import Counter, OrderedDict, defaultdict
+from dataclasses import dataclass, field, make_dataclass
+from typing import Any, NamedTuple
+
+import pytest
+
+import labgob
+
+
+class Status(enum.Enum):
+    SERVING = 1
+
+
+class Level(enum.IntEnum):
+    HIGH = 2
+
+
+@dataclass
+class Shard:
+    Values: dict[str, str] = field(default_factory=dict)
+    Last: Any = None
+
+
+@dataclass
+class BigShard(Shard):
+    Size: int = 1
+
+
+@dataclass
+class Registered:
+    Num: int = 0
+
+
+class Pair(NamedTuple):
+    term: int
+    command: Any
+
+
+KEYS = [(7, int), ("k", str), (b"b", bytes), (Status.SERVING, Status), (Level.HIGH, Level), ((1, 2), tuple[int, int])]
+OBJECTS = [True, 0.5, None, Shard({"a": "1"}), Shard(Last=(1, {2})), Registered(3), Pair(1, (2, 3))]
+SUBCLASSES = {base: type(f"My_{base.__name__}", (base,), {}) for base in (list, tuple, set, frozenset, dict)}
+
+
+def draw(rng, depth):
+    """Return a value, its full type, and a type that leaves some of this out."""
+    if depth == 0:
+        value, full = rng.choice([*KEYS, *((value, type(value)) for value in OBJECTS)])
+        return value, full, rng.choice([full, Any])
+    (key, of_key), (item, full, bare) = rng.choice(KEYS), draw(rng, rng.randrange(depth))
+    value, full, bare = rng.choice(
+        [
+            ([item] * rng.choice([0, 1, 20]), list[full], list[bare]),
+            ((key, item), tuple[of_key, full], tuple[Any, bare]),
+            ({key: item}, dict[of_key, full], dict[of_key, bare]),
+            ({key}, set[of_key], set[Any]),
+            (frozenset([key]), frozenset[of_key], frozenset),
+        ]
+    )
+    base = type(value)
+    others = [OrderedDict, Counter, lambda items: defaultdict(int, items)] if base is dict else []
+    return rng.choice([base, base, SUBCLASSES[base], *others])(value), full, rng.choice([bare, base, Any])
+
+
+def round_trip(value, T):
+    """Return the decoded value or None, and the error or the warnings."""
+    labgob.Register(Registered)
+    w = io.BytesIO()
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        try:
+            labgob.NewEncoder(w).Encode(value)
+            back = labgob.NewDecoder(io.BytesIO(w.getvalue())).Decode(T)
+        except labgob.LabgobError as e:
+            return None, str(e)
+    return back, " ".join(str(warning.message) for warning in caught)
+
+
+def alone(value, T):
+    return value, T
+
+
+def in_field(value, T):
+    message = make_dataclass("Message", [("Field", T)])
+    return message(value), message
+
+
+def in_union(value, T):
+    return in_field(value, T | float | None)
+
+
+@pytest.mark.parametrize("place", [alone, in_field, in_union])
+def test_value_arrives_equal_or_labgob_names_a_type(place):
+    for seed in range(300):
+        drawn, full, bare = draw(random.Random(seed), seed % 4)
+        value, T = place(drawn, full)
+        assert round_trip(value, T) == (value, ""), (seed, full)
+        value, T = place(drawn, bare)
+        back, said = round_trip(value, T)
+        advice = ("write `", "give it the type `", "labgob.Register(", *(["encoded as `"] if place is alone else []))
+        assert back == value or any(words in said for words in advice), (seed, value, bare, back, said)
+
+
+@pytest.mark.parametrize(
+    ("value", "plain", "annotation"),
+    [
+        ([Status.SERVING], [1], "list[Status]"),
+        ({3: Shard({"a": "1"})}, {3: {"Values": {"a": "1"}}}, "dict[int, Shard]"),
+        (({3: Shard()}, Registered(2)), ({3: {}}, {"Num": 2}), "tuple[dict[int, Shard], Registered]"),
+    ],
+)
+def test_bare_type_gives_the_released_result_and_the_type_that_works(value, plain, annotation):
+    errors = labgob.errorCount
+    back, said = round_trip(value, type(value))
+    assert (back, labgob.errorCount) == (plain, errors)
+    assert said.endswith(f"write `d.Decode({annotation})`")
+    assert round_trip(value, eval(annotation)) == (value, "")
+
+
+@pytest.mark.parametrize("value", [Counter("ab"), defaultdict(list, a=[1]), {Level.HIGH: 1}, {1: (2, Registered())}])
+def test_equal_value_gets_no_warning(value):
+    assert round_trip(value, dict) == (value, "")
+
+
+def test_subclass_in_a_field_is_named():
+    assert "give it the type `BigShard`" in round_trip(*in_field(BigShard(), Shard))[1]
+    assert "write `dict` in place of `OrderedDict`" in round_trip(*in_field(OrderedDict(a=1), OrderedDict))[1]
+
+
+def test_register_refuses_a_field_that_hides_its_type():
+    hiding = field(default_factory=Shard)  # in `Shard: Shard = field(...)`, this is the annotation, too
+    with pytest.raises(labgob.LabgobError, match=r"the field Shard of .*Op hides the type"):
+        labgob.Register(make_dataclass("Op", [("Shard", hiding, hiding)]))
