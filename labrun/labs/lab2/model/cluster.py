@@ -173,6 +173,10 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
         self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
 
+    def may_have_led(self, server: int, term: int) -> bool:
+        """Whether a server may have made the entries of a term. A leader may crash before its first message."""
+        return (term, server) in self.leader_of or all((term, other) not in self.leader_of for other in self.numbers)
+
     def is_calling(self, e: j.OfServer) -> bool:
         """Whether the live instance of the event's server has Calls in progress that began before the event."""
         others = (call.sent for call in self.open_calls.values() if call.sent is not e)

@@ -55,7 +55,7 @@ class Storage:
         entry = leader.log.get(index)
         if (
             entry is None
-            or (entry.term, server) in self._cluster.leader_of
+            or self._cluster.may_have_led(server, entry.term)
             or self._cluster.snapshot_of[server] >= index
         ):
             return
@@ -83,7 +83,7 @@ class Storage:
             for server in cluster.numbers
             if self._has_saved_since(server, first.number)
             or cluster.snapshot_of[server] >= e.index
-            or any((entry.term, server) in cluster.leader_of for entry in entries)
+            or any(cluster.may_have_led(server, entry.term) for entry in entries)
         ]
         if len(savers) <= cluster.n // 2:
             message = (

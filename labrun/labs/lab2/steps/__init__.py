@@ -5,7 +5,8 @@
     the other modules            an invariant is a function that yields the WrongSteps of one Instance
 
 An invariant is silent if it needs a field that is not confirmed. It must never accuse a correct Raft, so it judges
-the state that a step leaves behind or that a message relies on, and no state in between.
+the state that a step leaves behind or that a message relies on, and no state in between. If the messages allow several
+fields to be the term, a step must be wrong for each of them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from collections.abc import Callable, Iterable
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.steps import entries, match_index, newer_terms, restarts, storage, terms
-from labrun.labs.lab2.steps.confirmation import confirmed_instances
+from labrun.labs.lab2.steps.confirmation import readings
 from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labrun.labs.lab2.variables import Variables
@@ -51,9 +52,18 @@ def find_wrong_steps(
 ) -> list[WrongStep]:
     """Return the wrong steps of a trial, in order. `durable` says whether the servers must save their state."""
     saves = durable and any(server.saves for server in history.servers.values())
-    instances = confirmed_instances(state, history, variables)
+    invariants = [*INVARIANTS, *(OF_SAVED_STATE if saves else ())]
+    by_reading = [_check(invariants, instances, state) for instances in readings(state, history, variables)]
+    first, *others = by_reading or [[]]
+    for found in others:
+        places = {(wrong.kind, wrong.event.number) for wrong in found}
+        first = [wrong for wrong in first if (wrong.kind, wrong.event.number) in places]
+    return first
+
+
+def _check(invariants: list[Invariant], instances: list[Instance], state: StateIndex[RaftCall]) -> list[WrongStep]:
     found: dict[object, WrongStep] = {}
-    for invariant in INVARIANTS + OF_SAVED_STATE if saves else INVARIANTS:
+    for invariant in invariants:
         for wrong in (wrong for instance in instances for wrong in invariant(instance)):
             if wrong.change and wrong.change.time > state.end:
                 continue  # the servers run on after a failure in the background, but instances lack those messages

@@ -30,21 +30,39 @@ Test = Callable[[Instance, Track[Any]], Iterable[bool]]
 """Compares a field with each message that says something about the variable."""
 
 
-def confirmed_instances(state: StateIndex[RaftCall], history: History, variables: Variables) -> list[Instance]:
-    """Return the instances with the tracks of the confirmed fields; none if not even the term is confirmed."""
+def readings(state: StateIndex[RaftCall], history: History, variables: Variables) -> Iterator[list[Instance]]:
+    """Yield the instances with the tracks of the confirmed fields, once for each field that may be the term."""
     owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
-    instances = [Instance(state, history, variables, owner) for owner in owners]
-    terms = _numbers(_confirm(instances, variables["term"], _is_term))
-    if not terms:
+    for term in _possible_terms([Instance(state, history, variables, owner) for owner in owners]):
+        reading: Variables = {**variables, "term": term}
+        yield _with_tracks([Instance(state, history, reading, owner) for owner in owners], state, reading)
+
+
+def _possible_terms(instances: Sequence[Instance]) -> list[Variable]:
+    """The fields that fit the messages best: the one that `variables` has taken for the term, and its rivals."""
+    if not instances or not _numbers(_confirm(instances, likely := instances[0].variables["term"], _is_term)):
         return []
-    _assign(instances, "term", terms)
+
+    def agreements(field: Variable, test: Test) -> list[bool]:
+        return [fits for each in instances for fits in test(each, _track(each, field, AS_IN_THE_PAPER))]
+
+    current = agreements(likely, _is_current_term)
+    least = MIN_AGREEMENT * sum(current) / len(current)
+    others = (field for field in _fields_of_type(instances[0].state, int) if field != likely)
+    fields = [likely, *(field for field in others if _numbers(_confirm(instances, field, _is_current_term, least)))]
+    scores = {field: sum(agreements(field, _is_term) + agreements(field, _is_term_of_vote)) for field in fields}
+    return [field for field in fields if scores[field] == max(scores.values())]
+
+
+def _with_tracks(instances: list[Instance], state: StateIndex[RaftCall], variables: Variables) -> list[Instance]:
+    _assign(instances, "term", [_track(instance, variables["term"], AS_IN_THE_PAPER) for instance in instances])
     _assign(instances, "vote", _confirm(instances, variables["vote"], _is_vote))
     of_commit = _numbering(instances, variables["commit"], _is_commit, "leadercommit")
     _assign(instances, "commit", _numbers(_confirm(instances, variables["commit"], _is_commit, numbering=of_commit)))
     _assign(instances, "log", log_tracks(instances))
     of_match = _numbering(instances, variables["match"], _is_acknowledged, "prevlogindex")
     _assign(instances, "match", _confirm_match(instances, variables, of_match))
-    snapshots = (_confirm(instances, field, _is_snapshot, least=1) for field in _fields_of_bytes(state))
+    snapshots = (_confirm(instances, field, _is_snapshot, least=1) for field in _fields_of_type(state, bytes))
     _assign(instances, "snapshot", next(filter(None, snapshots), []))
     roles = _roles(instances, variables["role"])
     tracks = _confirm(instances, variables["role"], functools.partial(_is_role, roles)) if roles else []
@@ -135,6 +153,16 @@ def _is_term(instance: Instance, track: Track[Any]) -> Iterator[bool]:
         yield said.term in track.until(said)
 
 
+def _is_current_term(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """The field still has these terms, unlike a counter that has passed them."""
+    yield from (term == track.at(sent) for term, sent in (instance.led | instance.candidacies).items())
+    yield from (said.term == track.at(said) for said in instance.states)
+
+
+def _is_term_of_vote(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    return (call.term in track.until(ended) for call, _, ended in instance.grants)
+
+
 def _is_vote(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     for call, _, ended in instance.grants:
         if instance.term.at(ended) == call.term:
@@ -205,8 +233,8 @@ def _rises(instance: Instance, track: Track[Any]) -> Iterator[tuple[Change, int 
                 yield edit.change, key if is_by_server else None, new
 
 
-def _fields_of_bytes(state: StateIndex[RaftCall]) -> list[Variable]:
-    changes = (change for step in state.steps for change in step.changes if type(change.new) is bytes)
+def _fields_of_type(state: StateIndex[RaftCall], kind: type) -> list[Variable]:
+    changes = (change for step in state.steps for change in step.changes if type(change.new) is kind)
     return list(dict.fromkeys(change.variable for change in changes))
 
 

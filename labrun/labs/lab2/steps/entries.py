@@ -37,7 +37,9 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
             event=event,
             change=edit.change,
         )
-    if new.first > old.first and not requests and new.items[-1] == old.items[-1] and not any(map(_adds, edit.changes)):
+    may_get_entries = requests or any(call.is_unreadable for call in server.requests_in(edit.step))
+    has_same_end = old.items and new.items[-1] == old.items[-1]
+    if new.first > old.first and has_same_end and not may_get_entries and not any(map(_adds, edit.changes)):
         return WrongStep(
             "snapshot moves entries",
             f"at {change.time:.3f} s {server} removed {counted(len(old.items) - len(new.items), 'item')} from its log "
@@ -55,10 +57,13 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
         return None  # by Log Matching, the earlier entries are the same, too
     index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has(i, old))
     change = _removal(edit)
-    leader, of_leader = _leader(server, edit.changes[0])
-    if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
-        return None
-    whose = "as leader" if leader is server else f"which its leader, {leader}, has"
+    for term in server.terms_at(edit.changes[0]):
+        leader, of_leader = _leader(server, term, edit.changes[0])
+        if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
+            return None
+    whose = f"which its leader, {leader}, has"
+    if leader is server:
+        whose = "as leader" if term in server.led else "although no other server has led since"
     question = "does it remove entries only after a conflict, even if a request comes late?"
     if new.first != old.first:
         question = "does it keep all entries after the snapshot?"
@@ -72,9 +77,8 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
     )
 
 
-def _leader(server: Instance, change: Change) -> tuple[Instance | None, Log | None]:
+def _leader(server: Instance, own: int, change: Change) -> tuple[Instance | None, Log | None]:
     """The only leader of the server's term or of the newest one before, and its last log in that term so far."""
-    own = server.term.before(change)
     terms = [
         (term, other)
         for other in server.others

@@ -171,6 +171,10 @@ class Instance:
             value = track.after(later)
         return value
 
+    def terms_at(self, change: Change) -> list[int]:
+        """The terms to which a change may belong, because a step may adopt a term in its last statement."""
+        return sorted({self.term.before(change), self.completed(self.term, self.state.step_of[change].changes[-1])})
+
     def event_before(self, change: Change) -> j.Event:
         return self.state.events[change.origin.event]
 

@@ -26,8 +26,9 @@ def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
         if peer != server.me and server.term.at(sent) == term and term in server.candidacies:
             yield from _check_start(server, peer, term, sent)
     for edit in server.match.edits:
-        term, event = server.term.after(edit.change), server.event_before(edit.change)
-        if term not in server.candidacies or (server.roles and server.role.after(edit.change) != server.roles.leader):
+        last, event = edit.step.changes[-1], server.event_before(edit.change)
+        term = server.term.after(last)
+        if term not in server.candidacies or (server.roles and server.role.after(last) != server.roles.leader):
             continue
         for peer, index in by_key(edit.after).items():
             first = first_calls.get((term, peer))

@@ -52,7 +52,7 @@ def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
         accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
         uses += [(ended, call.acknowledged, "acknowledged") for call, _, ended in accepted if call.entries]
     for edit in server.commit.edits:
-        event, term = _event_after(edit.change), server.term.after(edit.change)
+        event, term = _event_after(edit.change), server.terms_at(edit.change)[-1]
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
         if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):
             uses.append((event, edit.after, "committed"))

@@ -59,14 +59,15 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     in_source = {"term": said, "role": said, "commit": code.assigned_from("LeaderCommit")}
     found: Variables = {}
     for name, pattern in USUAL_NAMES.items():
-        likely = [field for field in used if re.fullmatch(pattern, plainly(field[-1]))]
-        likely += [field for field in in_source.get(name, ()) if field in fields]
+        named = [field for field in used if re.fullmatch(pattern, plainly(field[-1]))]
+        likely = [*named, *(field for field in in_source.get(name, ()) if field in fields)]
         if name == "role":  # `state` may be an object with all other variables
             likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
         scores = +behaviour.scores[name] if behaviour else Counter[Variable]()
         if likely:  # a mistake can make a field behave like another variable, such as matchIndex like nextIndex
             scores = Counter({field: n for field, n in scores.items() if field in likely or not _has_usual_name(field)})
-        candidates = [*sorted(scores, key=lambda field: (field not in likely, -scores[field])), *likely]
+        ranks = {field: (field not in likely, field not in named, -score) for field, score in scores.items()}
+        candidates = [*sorted(ranks, key=ranks.__getitem__), *likely]
         found[name] = next((field for field in candidates if field not in found.values()), ())
     return found
 

@@ -124,7 +124,7 @@ def test_function_that_restores_the_term_is_no_setter() -> None:
 
 
 def test_clerk_and_server_may_have_methods_of_the_same_name() -> None:
-    places = ServicePlaces(Source(find_service("kvraft").likely_files()), "StartKVServer")
+    places = ServicePlaces(Source(find_service("kvraft").modules()), "StartKVServer")
     found = [*places.clerk("Put"), *places.handler("KVServer.PutAppend"), *places.applying()]
     assert [f"{line.name} {line.function}" for line in found] == [
         "client.py PutAppend",
