@@ -27,6 +27,7 @@ Times are in seconds, unless a name contains ms.
 
 from __future__ import annotations
 
+import functools
 import threading
 import time
 from collections.abc import Callable
@@ -37,11 +38,13 @@ import labrpc
 from labrpc.harness import config as shared
 from labrpc.harness.check_events import Check
 from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, LONG_PAUSE, TIME_LIMIT
+from labrpc.harness.cluster import Cluster as Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
 from labrpc.harness.stacks.leaks import LeakWarning
+from labrpc.harness.trial import BaseTrial as BaseTrial
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
@@ -128,7 +131,15 @@ class Config(shared.Config, RaftGroup):
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._channels: list[ApplyCh] = []
-        self.duties = Duties(self, self._services, self.one)
+        self._duties = Duties(self, self._services, self.one)
+
+    @functools.cached_property
+    def duties(self) -> Duties:
+        """The checks with which some scenarios of a hunt end."""
+        return self._duties
+
+    def _time_limit(self) -> float:
+        return TIME_LIMIT  # of this module, where a course may change it
 
     # --- checks ---
 

@@ -200,7 +200,7 @@ class Config(ClerkConfig):
         return ControllerClient(self, clerk, -1 - instance.number, history)
 
     def _ends_to(self, controller: ControllerGroup, clerk: Instance) -> list[labrpc.ClientEnd]:
-        return [ClerkEnd(self, _endname(clerk, server), clerk, server, is_slow=False) for server in controller.numbers]
+        return [ClerkEnd(self, _endname(clerk, server), clerk, server) for server in controller.numbers]
 
     # --- checks ---
 

@@ -25,14 +25,17 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 PATIENCE = 10.0  # s for an operation that has to return
 
 SLOW_ENDS = 10
-"""In virtual time, each request and each reply of a clerk takes up to so many ms, times the number of clients."""
+"""In virtual time, clients pause so many ms for each operation on average, times the number of clients."""
+
+BURST = 2  # operations of a client between two pauses
 
 
 class ClerkTrial(raft.config.Trial):
     """One run of a test with clerks.
 
     In virtual time, computing takes hardly any time, so clerks would do several times as many operations as in Go.
-    Therefore, their messages are delayed (SLOW_ENDS).
+    Therefore, clients work in bursts, with common pauses (SLOW_ENDS). A clerk cannot notice a pause between two
+    operations, and the operations of a burst overlap.
     """
 
     def __init__(
@@ -100,6 +103,7 @@ class ClerkConfig(Cluster):
         self.history = self._trial.history
         self.operations = 0
         self.clients = 0  # how many work at the same time, for SLOW_ENDS
+        self._next_burst = 0.0  # s since the test began
         self._main = threading.current_thread()
         self._clerks: list[Any] = []
         self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
@@ -137,6 +141,9 @@ class ClerkConfig(Cluster):
 
     def wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
         """Wait until a thread that uses the client has ended. Fail the test if an operation of the client hangs."""
+        self._wait_for_client(thread, client)
+
+    def _wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
         with self._checks.step(f"wait for {thread.name}"):
             while thread.is_alive():
                 self.wait_for(thread, 0.05)
@@ -147,7 +154,21 @@ class ClerkConfig(Cluster):
         thread.join(seconds)
         self.check()
 
+    @property
+    def _is_paced(self) -> bool:
+        return bool(self._trial.slow_ends and self.clients)
+
+    def _wait_for_burst(self) -> None:
+        """Join the clients that pause, or begin a pause."""
+        now = self.seconds()
+        if self._next_burst <= now:
+            self._next_burst = now + self.rng.uniform(0, 2) * BURST * self.clients * self._trial.slow_ends / 1000
+        time.sleep(self._next_burst - now)
+
     # --- checks ---
+
+    def _patience(self) -> float:
+        return PATIENCE
 
     def _must_answer_since(self) -> float | None:
         """Return since when the servers have to answer a client for which the test waits. None: they need not.
@@ -182,6 +203,7 @@ class ClerkUser(Generic[OperationType]):
         self.clerk = clerk
         self.number = number
         self.call: OperationType | None = None  # the operation that has not returned yet
+        self._begun = 0  # operations in other threads than the main one
 
     def _supervise(self, name: str, function: Callable[[], Any]) -> Any:
         """Call a function that uses the clerk, and return its result. `name` is for the log of checks.
@@ -190,17 +212,24 @@ class ClerkUser(Generic[OperationType]):
         an operation that hangs, and failures in other threads.
         """
         if threading.current_thread() is not self.cfg._main:
+            if self._begun % BURST == 0 and self.cfg._is_paced:
+                self.cfg._wait_for_burst()
+            self._begun += 1
             return function()
         results: list[Any] = []
         with self.cfg._checks.step(name):
             thread = self.cfg.spawn(f"client {self.number}", lambda: results.append(function()))
-            self.cfg.wait_for_client(thread, self)
+            self.cfg._wait_for_client(thread, self)
             self.cfg.check()
         return results[0]
 
     def check_progress(self) -> None:
         """Fail the test if an operation takes too long although the servers have to answer."""
         call, since = self.call, self.cfg._must_answer_since()
-        if call is not None and since is not None and self.cfg.seconds() - max(call.called, since) > PATIENCE:
+        if (
+            call is not None
+            and since is not None
+            and self.cfg.seconds() - max(call.called, since) > self.cfg._patience()
+        ):
             facts = f"client {self.number} called it at {call.called:.2f} s; {self.cfg._describe_hang(call)}"
             raise LabFailure(f"{call.as_call} has not returned", facts, cause="deadlock", kind="no return")

@@ -18,6 +18,9 @@ from raft._harness.differences import around_difference
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
+MAX_DELAY = 0.001  # s for a request or a reply
+RETRY_INTERVAL = 0.025  # s. The unreliable network may delay a request longer, so every correct clerk can wait for it
+
 
 class Client(ClerkUser[Operation]):
     """A key/value clerk whose operations are counted, recorded and timed."""
@@ -66,18 +69,19 @@ class Client(ClerkUser[Operation]):
 
 
 class ClerkEnd(labrpc.ClientEnd):
-    """A clerk's new end to a server. It delays messages (SLOW_ENDS), records them, and ends the clerk after the test.
+    """A clerk's new end to a server. It records Calls, slows down retries, and ends the clerk after the test.
 
-    `server` is a number in the trial. The end is enabled. Without `is_slow`, a message takes at most 1 ms longer.
+    `server` is a number in the trial. The end is enabled.
     """
 
-    def __init__(self, cfg: ClerkConfig, endname: str, clerk: Instance, server: int, *, is_slow: bool = True) -> None:
+    def __init__(self, cfg: ClerkConfig, endname: str, clerk: Instance, server: int) -> None:
         super().__init__(endname, cfg.net)
         self._end = cfg.net.MakeEnd(endname)
         self._cfg = cfg
         self._clerk = -1 - clerk.number
         self._server = server
-        self._ms_per_client = cfg._trial.slow_ends if is_slow else 0
+        self._operation: Operation | None = None  # of the last Call
+        self._next_retry = 0.0  # s since the test began
         self.client: Client | None = None  # whose Calls are recorded. None while MakeClerk runs
         self._rng = random.Random(cfg.rng.getrandbits(62))
         cfg.net.Connect(endname, server)
@@ -86,13 +90,20 @@ class ClerkEnd(labrpc.ClientEnd):
         cfg._observer.made_end(endname, clerk.number, clerk.incarnation, server)
 
     def carry(self, request: labrpc.Request) -> bytes | None:
-        delay = (1 + self._ms_per_client * self._cfg.clients) / 1000  # s
-        time.sleep(self._rng.random() * delay)
+        time.sleep(self._rng.random() * MAX_DELAY + self._delay_of_retry())
         answer = None if self._cfg.checkFinished() else self._carry_and_record(request)
-        time.sleep(self._rng.random() * delay)
+        time.sleep(self._rng.random() * MAX_DELAY)
         if self._cfg.checkFinished():
             end_current_thread()  # the test is over, and the clerk would retry for ever
         return answer
+
+    def _delay_of_retry(self) -> float:
+        """Return how many seconds a Call must wait because its operation has just used this end."""
+        now, operation = self._cfg.seconds(), self.client.call if self.client else None
+        is_retry = operation is not None and operation is self._operation and self._cfg._is_paced
+        delay = min(max(self._next_retry - now, 0), RETRY_INTERVAL) if is_retry else 0
+        self._operation, self._next_retry = operation, now + delay + RETRY_INTERVAL
+        return delay
 
     def _carry_and_record(self, request: labrpc.Request) -> bytes | None:
         cfg, calls = self._cfg, self._cfg._trial.clerk_calls

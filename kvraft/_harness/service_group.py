@@ -25,7 +25,7 @@ class ServiceGroup(RaftGroup):
 
     def _prepare(self) -> None:
         super()._prepare()
-        self.servers = [None] * self.n
+        self._servers = [None] * self.n
         self._makers: dict[int, RaftMaker] = {}  # by index
 
     def _further_arguments(self, instance: Instance) -> tuple[Any, ...]:
@@ -55,12 +55,12 @@ class ServiceGroup(RaftGroup):
         if maker.crasher:
             self._cluster._without_kill.append(maker.crasher)
         self._keep_raft(i, instance, maker.without_kill or rf)
-        self.servers[i] = server
+        self._servers[i] = server
         return [trial.host.service(server), trial.host.service(rf)]
 
     def _kill(self, instance: Instance) -> None:
-        i = self.numbers.index(instance.number)
-        server, maker = self.servers[i], self._makers[i]
+        i = self._numbers.index(instance.number)
+        server, maker = self._servers[i], self._makers[i]
         late = threading.Timer(0.2, maker.close)  # Kill may wait for the thread that reads applyCh
         late.start()
         server.Kill()
@@ -104,10 +104,10 @@ class ServiceGroup(RaftGroup):
     def leader_numbers(self) -> list[int]:
         """Return the leader's number in the trial as a list, which is empty without a leader. For `cfg.delays`."""
         leader = self.Leader()
-        return [] if leader is None else [self.numbers[leader]]
+        return [] if leader is None else [self._numbers[leader]]
 
     def _describe_states(self) -> str:
-        states = {self.numbers[i]: self.GetState(i) for i in self.All() if self.rafts[i]}
+        states = {self._numbers[i]: self.GetState(i) for i in self.All() if self.rafts[i]}
         return f"said (term, leader) {states}"
 
     def make_partition(self) -> tuple[list[int], list[int]]:

@@ -42,9 +42,9 @@ LEAK_LIMIT = 5.0  # s after which they count as leaks in any case: a server that
 class _Group(Protocol):
     """The part of labrpc.harness.group.Group that its cluster uses."""
 
-    name: str
     n: int
-    numbers: range
+    _name: str
+    _numbers: range
 
     def _prepare(self) -> None: ...
 
@@ -133,8 +133,11 @@ class Cluster:
 
     def checkTimeout(self) -> None:
         """Fail the test if it has taken more than 120 s."""
-        if self.seconds() > TIME_LIMIT:
+        if self.seconds() > self._time_limit():
             self.fail("test took longer than 120 seconds", kind="no progress")
+
+    def _time_limit(self) -> float:
+        return TIME_LIMIT
 
     def checkFinished(self) -> bool:
         """Return whether clean-up has begun. Then helper threads of a test should end."""
@@ -237,8 +240,8 @@ class Cluster:
         if len(self._groups) == 1:
             self._observer.began_trial(group.n)
         else:
-            self._note(f"add {group.name}: servers {list(group.numbers)}")
-        self._observer.added_group(group.numbers, group.name)
+            self._note(f"add {group._name}: servers {list(group._numbers)}")
+        self._observer.added_group(group._numbers, group._name)
         return group
 
     # --- the log, and failures in other threads ---
@@ -294,8 +297,8 @@ class Cluster:
 
     def _where_is(self, server: int | None) -> str:
         """Return the words that tell a server from those with the same `me`, if there are any."""
-        group = next((group for group in self._groups if server in group.numbers), None)
-        return f"at server {server} of {group.name}, " if group and len(self._groups) > 1 else ""
+        group = next((group for group in self._groups if server in group._numbers), None)
+        return f"at server {server} of {group._name}, " if group and len(self._groups) > 1 else ""
 
     def _note_end(self, e: BaseException) -> None:
         """Log the exception that ends the test, and where the solution's threads are."""

@@ -29,8 +29,9 @@ Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name cont
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
-from typing import Any, Self
+from typing import Any, Self, cast
 
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.group import Group
@@ -77,11 +78,16 @@ class Config(Cluster, Group):
     def __init__(self, trial: BaseTrial, n: int, unreliable: bool) -> None:
         Cluster.__init__(self, trial, n)
         Group.__init__(self, self, n)
-        self.groups: list[Group] = [self._add(self)]
+        self._add(self)
         with self._starting():
             self.setunreliable(unreliable)
             self.net.LongDelays(self._long_delays)
             self._start_all()
+
+    @functools.cached_property
+    def groups(self) -> list[Group]:
+        """This Config, and the results of `add_group`."""
+        return cast("list[Group]", self._groups)
 
     def __repr__(self) -> str:
         return f"<Config of {self.n} servers, connected {self.connected}, at {self.seconds():.2f} s>"
@@ -89,6 +95,5 @@ class Config(Cluster, Group):
     def add_group(self, n: int, *arguments: Any) -> Group:
         """Start and connect n further servers, which are only each other's peers. Make gets the `arguments`, too."""
         group = self._add(Group(self, n, arguments))
-        self.groups.append(group)
         group._start_all()
         return group

@@ -25,17 +25,14 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 class Group:
     """n servers, which the solution makes with `Make(peers, me, persister, *arguments)`.
 
-    name       for messages, such as "group 1"
     n          the number of servers
-    servers    the objects that the solution has made, whose methods the test calls. None while a server is down
-    numbers    the servers' numbers in the trial
     connected  whether each server is connected
     """
 
     def __init__(self, cluster: Cluster, n: int, arguments: tuple[Any, ...] = (), name: str = "") -> None:
-        self.name = name or f"group {len(cluster._numbers_of_groups)}"
+        self._name = name or f"group {len(cluster._numbers_of_groups)}"
         self.n = n
-        self.numbers = cluster._number_group(n)
+        self._numbers = cluster._number_group(n)
         self.connected = [False] * n
         self._cluster = cluster
         self._trial, self._observer = cluster._trial, cluster._observer
@@ -46,15 +43,32 @@ class Group:
         self._proxies: list[Any] = [None] * n  # in the same way
         self._saved: list[Persister | None] = [None] * n
         self._endnames: list[list[str]] = [[] for _ in range(n)]  # new at each start, so old instances cannot send
-        self.servers: list[Any] = self._proxies
+        self._servers: list[Any] = self._proxies
         self._incarnations = [0] * n  # how often each server was started
         self._crashers: dict[Instance, Crasher] = {}  # of the instances that have no Kill
+
+    # A Config is a group, and a course's subclass may use these names for itself. So the harness does not read them.
+
+    @functools.cached_property
+    def name(self) -> str:
+        """The name for messages, such as "group 1"."""
+        return self._name
+
+    @functools.cached_property
+    def servers(self) -> list[Any]:
+        """The objects that the solution has made, whose methods the test calls. None while a server is down."""
+        return self._servers
+
+    @functools.cached_property
+    def numbers(self) -> range:
+        """The servers' numbers in the trial."""
+        return self._numbers
 
     def _prepare(self) -> None:
         """Create the parts that a lab's subclass needs before its servers start."""
 
     def __repr__(self) -> str:
-        return f"<Group of the servers {list(self.numbers)}, connected {self.connected}>"
+        return f"<Group of the servers {list(self._numbers)}, connected {self.connected}>"
 
     # --- starting and crashing ---
 
@@ -62,11 +76,11 @@ class Group:
         """Start server i with its saved state, without connecting it. If it runs, crash it first."""
         self.crash1(i)
         self._start_server(i)
-        self._cluster._note(f"start {self.numbers[i]}", "start", self.numbers[i])
+        self._cluster._note(f"start {self._numbers[i]}", "start", self._numbers[i])
 
     def crash1(self, i: int) -> None:
         """Crash server i. Its saved state survives."""
-        cluster, number = self._cluster, self.numbers[i]
+        cluster, number = self._cluster, self._numbers[i]
         if self._instances[i]:
             self._observer.crashed(number)
         self._cut(i)
@@ -95,13 +109,13 @@ class Group:
 
     def _start_server(self, i: int) -> None:
         """Make a new instance of server i, with new ends and a copy of its saved state."""
-        cluster, number = self._cluster, self.numbers[i]
+        cluster, number = self._cluster, self._numbers[i]
         # With new names, an old instance of server i can never send again: only the new ends are enabled from now on.
         for endname in self._endnames[i]:
             del self._routes[endname]
         self._endnames[i] = [cluster.randstring(20) for _ in range(self.n)]
         ends = []
-        for receiver, endname in zip(self.numbers, self._endnames[i], strict=True):
+        for receiver, endname in zip(self._numbers, self._endnames[i], strict=True):
             ends.append(cluster.net.MakeEnd(endname))
             cluster.net.Connect(endname, receiver)
             self._routes[endname] = number, receiver
@@ -183,12 +197,12 @@ class Group:
 
     def connect(self, i: int) -> None:
         """Connect server i with all connected servers, with itself, and with clients."""
-        self._cluster._note(f"connect {self.numbers[i]}", "connect", self.numbers[i])
+        self._cluster._note(f"connect {self._numbers[i]}", "connect", self._numbers[i])
         self._connect(i)
 
     def _connect(self, i: int) -> None:
         """Connect server i, without a line in the log."""
-        self._observer.connected(self.numbers[i], True)
+        self._observer.connected(self._numbers[i], True)
         self._set_connected(i, True)
         for j in range(self.n):
             if self.connected[j]:
@@ -197,8 +211,8 @@ class Group:
 
     def disconnect(self, i: int) -> None:
         """Disconnect server i from all servers, and from the clients of `make_client`."""
-        self._cluster._note(f"disconnect {self.numbers[i]}", "disconnect", self.numbers[i])
-        self._observer.connected(self.numbers[i], False)
+        self._cluster._note(f"disconnect {self._numbers[i]}", "disconnect", self._numbers[i])
+        self._observer.connected(self._numbers[i], False)
         self._cut(i)
 
     def partition(self, one: Collection[int], other: Collection[int]) -> None:
@@ -210,7 +224,7 @@ class Group:
         self._cluster._note(f"partition {sides[0]} from {sides[1]}")
         self._observer.partitioned(*sides)
         for i in (*one, *other):
-            self._observer.connected(self.numbers[i], True)
+            self._observer.connected(self._numbers[i], True)
             self._set_connected(i, True)
         for i in {*one, *other}:
             for j in {*one, *other}:
@@ -218,10 +232,10 @@ class Group:
 
     def rpcCount(self, server: int) -> int:
         """Return how many requests have reached the server since its last start."""
-        return self._cluster.net.GetCount(self.numbers[server])
+        return self._cluster.net.GetCount(self._numbers[server])
 
     def _numbers_of(self, servers: Collection[int]) -> list[int]:
-        return sorted(self.numbers[i] for i in servers)
+        return sorted(self._numbers[i] for i in servers)
 
     def _cut(self, i: int) -> None:
         """Disconnect server i, without a line in the log."""
@@ -232,7 +246,7 @@ class Group:
 
     def _set_connected(self, i: int, yes: bool) -> None:
         self.connected[i] = yes
-        self._links.set_connected(self.numbers[i], yes)
+        self._links.set_connected(self._numbers[i], yes)
 
     def _enable(self, i: int, j: int, enabled: bool) -> None:
         """Set whether server i can send requests to server j."""
@@ -266,13 +280,13 @@ class Group:
     def connect_client(self, client: Any, to: Collection[int] | None = None) -> None:
         """Let a client reach exactly the servers `to` of this group, by default all of them."""
         instance = instance_of(client)
-        allowed = list(self.numbers) if to is None else self._numbers_of(to)
-        self._cluster._note(f"{instance} reaches {allowed} of {list(self.numbers)}")
-        self._links.allow(instance, self.numbers, allowed)
+        allowed = list(self._numbers) if to is None else self._numbers_of(to)
+        self._cluster._note(f"{instance} reaches {allowed} of {list(self._numbers)}")
+        self._links.allow(instance, self._numbers, allowed)
 
     def disconnect_client(self, client: Any) -> None:
         """Cut a client off from all servers of this group."""
         self.connect_client(client, ())
 
     def _ends_from(self, sender: Instance) -> list[labrpc.ClientEnd]:
-        return [self._links.add(self._cluster.randstring(20), sender, receiver) for receiver in self.numbers]
+        return [self._links.add(self._cluster.randstring(20), sender, receiver) for receiver in self._numbers]

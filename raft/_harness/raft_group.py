@@ -43,7 +43,7 @@ class RaftGroup(Group):
             return state
         raise LabFailure(
             "GetState must return (currentTerm, isLeader), an int and a bool",
-            f"server {self.numbers[i]}: {state!r}",
+            f"server {self._numbers[i]}: {state!r}",
             kind="wrong result",
         )
 

@@ -17,6 +17,7 @@ from types import SimpleNamespace
 
 import pytest
 
+import kvraft.config
 import raft.skeleton
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
@@ -24,6 +25,7 @@ from labrun.record import Record
 from labsim import SimulationError, World
 from raft.config import Trial, serves_killed_raft
 from support.paths import SOLUTIONS
+from support.scripted_servers import MAKERS
 
 
 def test_renamed_modules_can_be_imported_without_the_plugin() -> None:
@@ -44,6 +46,32 @@ def test_trial_lets_its_caller_make_the_network_and_wrap_each_raft() -> None:
     with trial.make_config(1) as cfg:
         assert networks == [cfg.net]
         assert cfg.rafts[0].GetState() == (7, True)
+
+
+@pytest.mark.parametrize("module", [raft.config, kvraft.config])
+def test_subclass_of_config_may_use_the_names_that_later_releases_have_added(module) -> None:
+    names = ["duties", "groups", "name", "numbers", "servers", "make_client", "leader_numbers", "wait_for_client"]
+    mine = type("Mine", (module.Config,), dict.fromkeys(names, "mine"))
+    with mine(module.Trial.of(MAKERS, "1", print), 3, False, False) as cfg:
+        cfg.start1(2)
+        cfg.partition([0], [1, 2])
+        if module is kvraft.config:
+            cfg.makeClient(cfg.All()).Put("k", "v")
+        assert {getattr(cfg, name) for name in names} == {"mine"}
+
+
+def test_course_may_change_the_limits_in_the_public_modules(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(raft.config, "TIME_LIMIT", -1)
+    monkeypatch.setattr(kvraft.config, "PATIENCE", -1)
+    monkeypatch.setattr(kvraft.config, "SLOW_ENDS", 3)
+    trial = kvraft.config.Trial.of(MAKERS, "1", print, virtual=True)
+    cfg = trial.make_config(1)
+    client = cfg.makeClient([0])
+    client.call = kvraft.config.Operation("Get", "k", "", 0, 0.0)
+    with pytest.raises(kvraft.config.LabFailure, match="has not returned"):
+        client.check_progress()
+    with pytest.raises(raft.config.LabFailure, match="took longer"), cfg:
+        assert trial.slow_ends == 3
 
 
 def test_frame_of_a_service_says_whether_its_raft_is_killed() -> None:

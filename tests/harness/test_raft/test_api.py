@@ -32,3 +32,12 @@ def test_closed_apply_channel_unblocks_put_and_get() -> None:
         thread.join()
     ch.put(ApplyMsg())
     assert ch.get() is None
+
+
+def test_get_that_has_given_up_takes_no_message() -> None:
+    ch = ApplyCh()
+    for options in ({"timeout": 0.001}, {"block": False}):
+        with pytest.raises(queue.Empty):
+            ch.get(**options)
+    with pytest.raises(queue.Full):
+        ch.put(ApplyMsg(), block=False)

@@ -1,0 +1,25 @@
+"""In virtual time, clients work in bursts, and their messages are as quick as on real threads."""
+
+import itertools
+
+from labrun.trials.virtual_time import VirtualTrial
+from support.solutions import solutions
+
+TEN_CLIENTS = """
+def TestTenClients3A(make_config):
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+        cfg.start_clients(10)
+        cfg.sleep(2)
+        cfg.finish_clients()
+"""
+
+
+def test_operations_are_few_and_quick_and_overlap(tmp_path):
+    (tmp_path / "test_it.py").write_text(TEN_CLIENTS)
+    run = VirtualTrial(solutions(service="kvraft"), tmp_path / "test_it.py", "TestTenClients3A", 1, print)
+    run.run()
+    history = run.trial.history
+    assert 100 < len(history) < 400
+    assert max(operation.returned - operation.called for operation in history) < 0.05
+    assert sum(second.called < first.returned for first, second in itertools.pairwise(history)) > 0.8 * len(history)
