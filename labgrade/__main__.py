@@ -16,6 +16,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, get_args
 
+from labgrade.base.selection import notes_on_tests
+
 if sys.platform == "win32":
     sys.exit("labgrade needs Linux or macOS. On Windows, run it in WSL")
 
@@ -254,6 +256,8 @@ def _read_policy(options: argparse.Namespace, **given: Any) -> Grading:
     """Return the settings for a command that needs the course's solutions, or must keep them secret."""
     grading = policy.read(options.policy, tests=options.tests, lab=options.lab, **given)
     check_solutions(grading)
+    for note in notes_on_tests(grading):
+        print(note)
     return grading
 
 
@@ -302,7 +306,8 @@ def _grade(options: argparse.Namespace) -> None:
     roster = _class_list(options)
     found, notes = read_class(options.submissions, out, roster, course_files, grading.syllabus.piece)
     submissions = apply_options(found, out, roster, NamedInOptions(options.only, options.late, options.on_time))
-    grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), [*notes_on_solutions, *notes])
+    notes = [*notes_on_tests(grading), *notes_on_solutions, *notes]
+    grade_class(GradesFolder(out), submissions, grading, roster, _runner(options), notes)
 
 
 def _class_list(options: argparse.Namespace) -> Roster | None:
@@ -317,9 +322,12 @@ def _regrade(options: argparse.Namespace) -> None:
     roster = load_roster(out)
     stored = {s.name: s for s in (decisions.find_stored(out, name, roster) for name in options.names)}
     read = NameReader(roster, read_submissions(out).values())
+    grading, _ = read_grading(out)
     with disk_errors(out):
-        submissions = [examine_again(s, read, options.file) for s in stored.values()]
-    grade_class(GradesFolder(out, anew=True), submissions, read_grading(out)[0], roster, _runner(options))
+        submissions = [
+            examine_again(replace(s, piece=grading.syllabus.piece), read, options.file) for s in stored.values()
+        ]
+    grade_class(GradesFolder(out, anew=True), submissions, grading, roster, _runner(options))
 
 
 def _runner(options: argparse.Namespace) -> Callable[[Batch], None]:

@@ -25,6 +25,9 @@ LAB = [HOME / package for package in ("labgob", "labrpc", *STUDENT_PACKAGES)]
 MANIFEST = ".lab.json"
 """The file in a handout that describes what was handed out (labgrade.handout)."""
 
+TOOLS = "labtools"
+"""The folder with the lab's packages in the handout of an instructor's own lab."""
+
 SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece.files}
 """The files of the reference solutions, each with the skeleton that takes its place in a handout. Relative to HOME."""
 

@@ -114,6 +114,7 @@ class Record:
     remarks: tuple[str, ...] = ()  # warnings that cost no points (--extended-rules list)
     warning_kinds: tuple[str, ...] = ()  # the kind of each of the `warnings`, such as "needless election"
     findings: tuple[WordedFinding, ...] = ()  # of --inspect
+    busy_runs: int = 0  # earlier runs of this trial for which the machine was too busy to give a verdict
     fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
     mistake: str = ""  # the kind and the line of a failure's main finding, such as "two votes at myraft.py:169"
 

@@ -28,6 +28,8 @@ MOVED = {
     "labrun.record.FACTS": "labrun.record:MAX_FACTS",
     "labrun.record.NodeId": "labrun.released_names:NodeId",
     "labrun.record.repeat_lines": "labrun.trials_table:repeat_lines",  # workflows in students' repositories import it
+    "labrun.record.PART_PATTERN": "labrun.released_names:PART_PATTERN",
+    "labrun.record.shown": "labrpc.harness.wording:shown",
     "labrun.record.grouped": "labrun.trials_table:grouped",
     "labrun.record.shown_seeds": "labrun.released_names:shown_seeds",
     "labrun.record.table": "labrun.trials_table:table",
@@ -41,6 +43,7 @@ MOVED = {
 PARTS = {part.name: part.subject for part in lab2.LAB.parts}
 SERVICE_PARTS = {part.name: part.subject for part in lab3.LAB.parts}
 ALL_PARTS = PARTS | SERVICE_PARTS
+PART_PATTERN = "|".join(ALL_PARTS)
 
 
 def lookup(module: str) -> Callable[[str], Any]:

@@ -93,6 +93,8 @@ def repeat_lines(records: Sequence[Record]) -> list[str]:
         if others:
             lines.append("    likely the same mistake:")
             lines += [f"      {kind[0].test}: {share(kind)}" for kind in others]
+    if repeated := sum(r.busy_runs > 0 for r in records):
+        lines.append(f"{repeated} of {len(records)} trials ran again, because the machine was too busy to judge them")
     if unjudged := sum(r.cause == "load" for r in records):
         trials = counted(len(records), "trial")
         lines.append(f"the machine was too busy to judge {unjudged} of {trials}: {LOAD_REMEDY}")

@@ -1,10 +1,14 @@
-"""Read a file of the course's, such as its policy, and refuse one that is far too large to be the right one."""
+"""The course's own files: read one, such as the policy, and list those that its tests need."""
 
 from __future__ import annotations
 
+import filecmp
+import os
+from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
+from labrun.solution.needed_files import files_of_test
 
 
 def read_course_file(file: Path, what: str, max_megabytes: int) -> bytes:
@@ -15,3 +19,15 @@ def read_course_file(file: Path, what: str, max_megabytes: int) -> bytes:
     if len(data) > max_bytes:
         raise GradingError(f"{file} is too large for {what}, which may have {max_megabytes} MB: is it the right file?")
     return data
+
+
+def files_of_tests(tests: Iterable[Path]) -> dict[str, Path]:
+    """Return tests with their helpers and data, by their paths in one folder. Raises GradingError if two collide."""
+    files: dict[str, Path] = {}
+    for test in tests:
+        folder = Path(os.path.abspath(test.parent))
+        for file in files_of_test(folder / test.name):
+            other = files.setdefault(file.relative_to(folder).as_posix(), file)
+            if other != file and not filecmp.cmp(file, other, shallow=False):
+                raise GradingError(f"the tests need {other} and {file}, but will lie in one folder: rename one of them")
+    return files

@@ -10,7 +10,6 @@ import contextlib
 import filecmp
 import shutil
 from collections.abc import Iterable
-from dataclasses import replace
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
@@ -64,12 +63,8 @@ def check_solutions(g: Grading) -> None:
 
 
 def files_of(solution: Solution) -> list[Path]:
-    """Return a solution's files: those with its entry points, and the modules in its folders that they import."""
-    piece = solution.piece
-    solution = replace(solution, piece=replace(piece, aliases=(*piece.aliases, piece.package)))  # as a handout has it
-    entries = solution.entry_files()
-    files = [*solution.likely_files(), *solution.file.parent.glob("__init__.py")]
-    return [file for file in dict.fromkeys(files) if file in entries or solution.contains(file)]
+    """Return a solution's files, without a reference solution on which it builds."""
+    return [file for file in solution.files() if file in solution.entry_files() or solution.contains(file)]
 
 
 def copy_solution(solution: Solution, to: Path) -> Path:

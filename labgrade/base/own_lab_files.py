@@ -1,7 +1,7 @@
 """Tell the files of an instructor's own lab that students get from those that contain the solution.
 
 The lab's folder may contain anything, such as policies, submissions and grades. So only these files ever leave it:
-lab.toml, the tests, the skeleton, the pages, a conftest.py, and the folder's modules that these files import.
+lab.toml, the tests, the skeleton, the pages, a conftest.py, and the modules and data files that these need.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def public_files(lab: Lab, more_tests: Iterable[Path] = ()) -> dict[str, Path]:
             raise GradingError(f"{lab.home / FILE_NAME}: students would get the solution as {_name(lab, file)}")
     imported = []
     for program in programs:
-        modules = _with_imports(lab, program)
+        modules = _with_needed(lab, program)
         if solution in modules:
             raise GradingError(
                 f"{program} imports the solution {solution.name}, which students must not get: move what both need "
@@ -41,22 +41,22 @@ def public_files(lab: Lab, more_tests: Iterable[Path] = ()) -> dict[str, Path]:
 
 
 def given_modules(lab: Lab, more_tests: Iterable[Path] = ()) -> dict[str, Path]:
-    """Return the public modules that a solution may import, by their paths from its folder. Raises GradingError."""
+    """Return the public files that a solution may use, by their paths from its folder. Raises GradingError."""
     tests = list(more_tests)
     skeleton, programs = lab.home / lab.subject.files[0].skeleton, _programs(lab, tests)
-    given = {}
+    given, of_skeleton = {}, _with_needed(lab, skeleton) if skeleton.is_file() else []
     for name, file in public_files(lab, tests).items():
-        if file.suffix == ".py" and file not in programs:
+        if file not in programs and (file.suffix == ".py" or file in of_skeleton):
             is_beside = skeleton.is_file() and file.is_relative_to(skeleton.parent)
             given[file.relative_to(skeleton.parent).as_posix() if is_beside else name] = file
     return given
 
 
 def private_files(lab: Lab, more_tests: Iterable[Path] = ()) -> list[Path]:
-    """Return the solution and the modules that only it imports. An autograder has none. Raises GradingError."""
+    """Return the solution and the files that only it needs. An autograder has none. Raises GradingError."""
     solution = lab.home / lab.subject.main_file
     public = public_files(lab, more_tests).values()
-    return [file for file in _with_imports(lab, solution) if file not in public] if solution.is_file() else []
+    return [file for file in _with_needed(lab, solution) if file not in public] if solution.is_file() else []
 
 
 def _programs(lab: Lab, more_tests: Iterable[Path]) -> list[Path]:
@@ -66,10 +66,9 @@ def _programs(lab: Lab, more_tests: Iterable[Path]) -> list[Path]:
     return [*programs, lab.home / skeleton] if skeleton else programs
 
 
-def _with_imports(lab: Lab, file: Path) -> list[Path]:
-    """A file and the modules in the lab's folder that it imports, directly or not."""
-    modules = find(str(file), lab.home, lab.subject).likely_files()
-    return [module for module in modules if module.is_relative_to(lab.home)]
+def _with_needed(lab: Lab, program: Path) -> list[Path]:
+    """A program, and the modules and data files in the lab's folder that it needs."""
+    return [file for file in find(str(program), lab.home, lab.subject).files() if file.is_relative_to(lab.home)]
 
 
 def _name(lab: Lab, file: Path) -> str:

@@ -32,7 +32,6 @@ from __future__ import annotations
 import difflib
 import io
 import os
-import tomllib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
@@ -41,18 +40,20 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta
 
-from labgrade.base.course_files import read_course_file
+from labgrade.base.course_files import files_of_tests, read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
-from labrun.catalog import DEFAULT_LAB, lab_of_name
+from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
-from labrun.catalog.record import Lab
+from labrun.catalog.record import Lab, Piece
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MOST_RUNS
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
+from labrun.solution.lab_of_tests import lab_of_name
+from labrun.toml_text import parse_toml
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)
@@ -109,11 +110,18 @@ class Grading:
         """Return the lab of a graded test or of a hunt."""
         return self.syllabus.own_lab or lab_of_name(test, map(Path, self.tests), part)
 
+    def pieces_of(self, tests: Mapping[str, str]) -> list[Piece]:
+        """Return the pieces that some tests run, given the part of each test."""
+        own = self.syllabus.own_lab
+        files = [file for file in map(Path, self.tests) if file.is_file()]  # a grades folder may outlive them
+        labs = [own] if own else [lab_of_name(test, files, part) for test, part in tests.items()]
+        return list(dict.fromkeys(piece for lab in labs for piece in lab.pieces))
+
     def course_files(self) -> dict[str, Path]:
         """Return the files that another machine needs, by their paths in one folder. Raises GradingError."""
         tests = list(map(Path, self.tests))
         lab = self.syllabus.own_lab
-        return public_files(lab, tests) if lab else {test.name: test for test in tests}
+        return public_files(lab, tests) if lab else files_of_tests(tests)
 
     def moved_to(self, folder: Path) -> Grading:
         """Return the settings for a copy of the `course_files` in a folder."""
@@ -262,15 +270,15 @@ def _converted(name: str, value: Any, source: str) -> Any:
 def _table(policy: Path) -> dict[str, Any]:
     try:
         data = read_course_file(policy, "a policy", MAX_MEGABYTES)
-        return dict(tomllib.loads(io.TextIOWrapper(io.BytesIO(data), "utf-8-sig").read())["tool"]["labgrade"])
+        return {**parse_toml(io.TextIOWrapper(io.BytesIO(data), "utf-8-sig").read())["tool"]["labgrade"]}
     except OSError as e:
         raise GradingError(f"--policy {policy}: {e.strerror}") from None
     except UnicodeDecodeError as e:
         line = e.object[: e.start].count(b"\n") + 1
         raise GradingError(f"--policy {policy}, line {line}: the file is not in UTF-8: save it as UTF-8") from None
-    except (tomllib.TOMLDecodeError, RecursionError) as e:
+    except ValueError as e:
         raise GradingError(f"--policy {policy}: this is not valid TOML: {e}") from None
-    except (KeyError, TypeError, ValueError):
+    except (KeyError, TypeError):
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 

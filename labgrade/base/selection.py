@@ -18,7 +18,8 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
-from labrun.catalog import replaces_lab
+from labrun.catalog.record import Lab
+from labrun.solution.lab_of_tests import notes_on_file, replaces_lab
 from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error
@@ -37,18 +38,29 @@ def pytest_arguments(g: Grading) -> list[str]:
 
 
 def files_of_lab(g: Grading) -> list[Path]:
-    """Return the labs' test files, with a later lab only if `parts` names one of its parts.
+    """Return the labs' test files, with a later lab only if `parts` names one of its parts and nothing replaces it."""
+    kept = [lab for lab in _later_labs(g) if not _replacing_file(g, lab)]
+    left_out = {part.file for lab in g.syllabus.labs[1:] if lab not in kept for part in lab.parts}
+    return [file for file in g.syllabus.test_files if file.name not in left_out]
 
-    A course's own file replaces a later lab if it has the name of that lab's tests, or takes the name of its part.
-    """
-    syllabus, own = g.syllabus, list(map(Path, g.tests))
-    left_out: set[str] = set()
-    for lab in syllabus.labs[1:]:
-        files = {part.file for part in lab.parts}
-        is_replaced = any(file.name in files or (file.is_file() and replaces_lab(file, lab)) for file in own)
-        if is_replaced or not any(part.name in g.parts for part in lab.parts):
-            left_out |= files
-    return [file for file in syllabus.test_files if file.name not in left_out]
+
+def _later_labs(g: Grading) -> list[Lab]:
+    return [lab for lab in g.syllabus.labs[1:] if any(part.name in g.parts for part in lab.parts)]
+
+
+def _replacing_file(g: Grading, lab: Lab) -> Path | None:
+    """Return the course's file that has the name of a later lab's tests, or that takes the name of its part."""
+    names = {part.file for part in lab.parts}
+    return next((f for f in map(Path, g.tests) if f.name in names or (f.is_file() and replaces_lab(f, lab))), None)
+
+
+def notes_on_tests(g: Grading) -> list[str]:
+    """Return warnings about the course's tests that replace the lab's, or that get other servers than their part's."""
+    notes = [note for file in map(Path, g.tests) if file.is_file() for note in notes_on_file(file)]
+    for lab in _later_labs(g):
+        if file := _replacing_file(g, lab):
+            notes.append(f"this project's tests of {lab.name} are not graded, because {file.name} replaces them")
+    return [f"WARNING: {note}" for note in notes]
 
 
 def collect(g: Grading, wanted: Collection[str] = ()) -> dict[str, str]:

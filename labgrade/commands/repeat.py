@@ -37,7 +37,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
     grading = replace(grading, seed=grading.seed + trial)  # as trial 0, because pytest draws only a single trial
     folder = out / name / "repeated"
     shutil.rmtree(folder, ignore_errors=True)
-    processes = Processes(grading, out)
+    processes = Processes(grading, out, [path for s in read_submissions(out).values() for path in s.paths])
     block = Block(Graded(submission, out / name), "trials", [Key(test, 0)], tests)
     with disk_errors(out), scratch_folder() as copy:
         take(submission, copy)

@@ -1,6 +1,7 @@
 """`verify`: show that the course's solution gets full points under a policy, and that the skeleton does not.
 
-Both are graded as submissions are: with the policy's tests, trials, hunts, limits and sandbox.
+Both are graded as submissions are: with the policy's tests, trials, hunts, limits and sandbox. The solution and the
+course's tests run from copies with only the files that a handout or an autograder would get.
 """
 
 from __future__ import annotations
@@ -10,16 +11,18 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labgrade.base.course_solutions import copy_solution, find_solution
+from labgrade.base.course_solutions import copy_solution, find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.selection import collect
+from labgrade.handout.lab_copy import copy_files
 from labgrade.results.grades import Grade, could_not_be_graded, grade, is_finished
 from labgrade.results.texts import closing_table, describe_test, first_failure
 from labgrade.running.batch import open_batch
 from labgrade.running.progress import run
 from labgrade.store.grades_folder import GradesFolder, disk_errors
+from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path
 from labrun.catalog.record import Piece
@@ -30,18 +33,20 @@ SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 def verify(grading: Grading, processes: int) -> int:
     """Grade both, and print the results. Return 1 if one of them is not as it should be. Raises GradingError."""
     tests = collect(grading)
-    labs = [grading.lab_of(test, part) for test, part in tests.items()]
-    pieces, subjects = list(dict.fromkeys(piece for lab in labs for piece in lab.pieces)), {lab.subject for lab in labs}
+    pieces, subjects = grading.pieces_of(tests), {grading.lab_of(test, part).subject for test, part in tests.items()}
     places = {piece: _place_of(grading, piece) for piece in pieces}
     for piece, place in places.items():
         whose = "the course's" if piece.key in grading.solutions else "the lab's"
         print(f"{whose} {piece.name}: {place}")
+    for piece in (piece for piece in named_pieces(grading) if piece not in pieces):
+        print(f"WARNING: the course's {piece.name} is not used, because no graded test runs one")
     with scratch_folder() as copies, scratch_folder() as out:
         with disk_errors(copies):
+            shipped = _ship(grading, copies / "course")
             submissions = [_assemble(grading, copies / SOLUTION, pieces)]
             if all(piece.files[0].skeleton for piece in subjects):
                 submissions.append(_assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
-        with open_batch(GradesFolder(out), submissions, grading, tests=tests) as batch:
+        with open_batch(GradesFolder(out), submissions, shipped, tests=tests) as batch:
             print(*batch.news(), sep="\n", flush=True)
             run(batch, processes)
             solution, *skeletons = grades = [grade(batch.graded_class, graded) for graded in batch.graded]
@@ -53,6 +58,22 @@ def verify(grading: Grading, processes: int) -> int:
     if not skeletons:
         print("not checked: the lab has no skeleton")
     return 0 if all(is_right for is_right, _ in verdicts) else 1
+
+
+def _ship(grading: Grading, to: Path) -> Grading:
+    """Copy the course's files, and return the settings for the copy. Raises GradingError if its tests do not load."""
+    files, shipped = grading.course_files(), grading.moved_to(to)
+    if files:
+        copy_files(files, to)
+        for path in (to, *to.rglob("*")):  # a sandbox may read them as another user
+            path.chmod(0o755)
+        print(f"the course's files: {', '.join(files)}")
+        try:
+            collect(shipped)
+        except GradingError as e:
+            advice = "import each helper from the test's folder, and name each data file in a string"
+            raise GradingError(f"the tests need more than these files: {advice}. Without them, {e}") from None
+    return shipped
 
 
 def _place_of(grading: Grading, piece: Piece) -> str:
@@ -70,7 +91,10 @@ def _assemble(grading: Grading, folder: Path, pieces: Sequence[Piece], skeletons
         for piece in pieces
     ]
     submission = Submission(folder, folder.name, piece=pieces[0], called=_place_of(grading, pieces[0]))
-    return replace(submission, solution=places[0].relative_to(folder.parent).as_posix())
+    work = {
+        piece.key: Work((place.relative_to(folder).as_posix(),)) for piece, place in zip(pieces, places, strict=True)
+    }
+    return replace(submission, work=work, solution=places[0].relative_to(folder.parent).as_posix())
 
 
 def _copy_skeleton(grading: Grading, piece: Piece, to: Path) -> Path:

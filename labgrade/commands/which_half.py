@@ -19,12 +19,12 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
+from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import Run
 from labrun.catalog.record import Piece
 from labrun.solution.locate import Solution
-from labrun.solution.piece_folders import find_folders
 from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces
 
@@ -96,8 +96,6 @@ def _replace_others(submission: Submission, copy: Path, others: Sequence[Solutio
         if piece == submission.piece:
             submission = replace(submission, solution=copy_solution(other, to).relative_to(copy).as_posix())
         else:
-            for found in find_folders(piece, root):
-                if not found.is_unknown:  # an unknown folder may hold another piece, and the copy is preferred
-                    (found.folder / piece.entry_files[-1]).unlink()  # so that the grader no longer finds the piece
-            copy_solution(other, to)
+            work = Work((copy_solution(other, to).relative_to(root).as_posix(),))
+            submission = replace(submission, work={**submission.work, piece.key: work})
     return submission

@@ -21,6 +21,7 @@ from pathlib import Path
 import msgspec
 
 from labgrade.base.container import Container
+from labgrade.base.course_files import files_of_tests
 from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import given_modules, public_files
@@ -35,10 +36,9 @@ from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manife
 from labrun.catalog import LABS
 from labrun.catalog.own import FILE_NAME
 from labrun.catalog.record import Lab
-from labrun.lab_files import MANIFEST
+from labrun.lab_files import MANIFEST, TOOLS
 from labrun.version import digests_of_harness, digests_of_tests, lab_version
 
-TOOLS = "labtools"
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
 TESTS_OF_HARNESS = {  # by their names in a handout. They need no helper, and pyproject.toml puts them into the wheel
     "test_labgob.py": HARNESS_TESTS / "test_labgob/test_labgob.py",
@@ -58,6 +58,7 @@ class Handout:
     syllabus: Syllabus = field(default_factory=Syllabus)
     container: Container | None = field(default_factory=Container)  # None if the course does not use Gradescope
     kept: Collection[Lab] = ()  # the labs of this project that a student's folder has already
+    kept_files: Mapping[str, Path] = field(default_factory=dict)  # of the course's tests in such a folder
 
     @property
     def parts(self) -> list[str]:
@@ -68,6 +69,11 @@ class Handout:
     def tests_folder(self) -> str:
         """The folder of the tests in the handout: empty, or with a slash at its end."""
         return "" if self.syllabus.own_lab else "tests/"
+
+    @functools.cached_property
+    def _course_files(self) -> dict[str, Path]:
+        """The course's own tests with their helpers and data, by their paths in the folder of the tests."""
+        return {**self.kept_files, **files_of_tests(self.tests)}
 
     @property
     def _packages_folder(self) -> str:
@@ -91,7 +97,7 @@ class Handout:
         if lab.yields_parts:  # then the names may mean a lab of the course's own
             return False
         own = self.syllabus.own_lab
-        files = public_files(self._up_to_last_part(own), self.tests).values() if own else self.tests
+        files = (public_files(self._up_to_last_part(own), self.tests) if own else self._course_files).values()
         words = [lab.package, *(part.name for part in lab.parts)]
         return any(word.encode() in file.read_bytes() for file in files if file.suffix == ".py" for word in words)
 
@@ -116,11 +122,12 @@ class Handout:
             raise GradingError(f"cannot write the handout: {e}") from None
         first, last = self.parts[0], self.parts[-1]
         contents = [f"the tests of part {first}" if first == last else f"the tests of parts {first} to {last}"]
-        contents += [f"{self.tests_folder}{test.name}" for test in self.tests]
         if lab := self.syllabus.own_lab:
-            contents += given_modules(self._up_to_last_part(lab), self.tests)
-        elif not self.harness:
-            contents.append("without the tests of the harness")
+            listed = {FILE_NAME, lab.subject.files[0].skeleton, *lab.pages, *(part.file for part in lab.parts)}
+            contents += [name for name in public_files(self._up_to_last_part(lab), self.tests) if name not in listed]
+        else:
+            contents += [self.tests_folder + name for name in self._course_files]
+            contents += [] if self.harness else ["without the tests of the harness"]
         solution = destination / self.syllabus.piece.main_file
         lines = [
             f"{destination}: the lab for students, with {', '.join(contents)}",
@@ -160,14 +167,16 @@ class Handout:
         parts = {f"{self.tests_folder}{part.file}": part.name for lab in labs for part in lab.parts}
         had = [part for file, part in parts.items() if file in before]
         own = [name for name in before if re.fullmatch(rf"{self.tests_folder}test_[^/]+", name) and name not in parts]
+        tests, files = [], {}
         if syllabus.own_lab:
             tests = [syllabus.first.tests / name for name in own if (syllabus.first.tests / name).is_file()]
         else:
-            tests = [folder / name for name in own if is_unchanged(folder, name, before)]
+            files = files_of_tests(folder / name for name in own)
         return replace(
             self,
             part=syllabus.in_order([self.parts[-1], *had])[-1],
             tests=[*tests, *self.tests],
+            kept_files={name: file for name, file in files.items() if is_unchanged(folder, f"tests/{name}", before)},
             harness=self.harness and any(name.startswith("tests/harness/") for name in before),
             kept=[lab for lab in LABS if f"{self._packages_folder}{lab.package}/api.py" in before],
         )
@@ -205,7 +214,7 @@ class Handout:
         lab_copy.write_tests(to / "tests", omit={p.file for p in syllabus.parts.values() if p.name not in parts})
         lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES)
         lab_copy.copy_files({f.reference: to / f.skeleton for lab in self._labs for f in lab.subject.files}, to)
-        lab_copy.copy_files({test.name: test for test in self.tests}, to / "tests")
+        lab_copy.copy_files(self._course_files, to / "tests")
         if self.harness:
             lab_copy.copy_files(TESTS_OF_HARNESS, to / "tests" / "harness")
         (to / "docs").mkdir()

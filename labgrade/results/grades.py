@@ -14,7 +14,7 @@ import json
 import re
 import shlex
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -27,15 +27,19 @@ from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import why_lateness_is_open
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
+from labgrade.submissions.find_solution import Work
+from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrpc.harness.wording import counted, listed, shown, shown_path
+from labrpc.harness.wording import counted, listed, one_line, shown, shown_path
 from labrun.catalog import part_in_name
+from labrun.catalog.record import Piece
 from labrun.record import Cause, Record, without_numbers
 from labrun.scoring import cost_of_hunt
 from labrun.trial_id import Key
 from labrun.trials_table import grouped
 
 MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
+MAX_FILES = 10  # that a grade names for one piece
 MAX_WARNING = 200  # characters
 STILL_TOO_BUSY = "the machine was too busy to judge; the same command runs them again"
 CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a solution has done anything
@@ -97,7 +101,7 @@ class Grade:
     platform: str = ""  # "moodle" or "canvas" if the file comes from its export
     late: bool = False
     penalty: float = 0.0  # points lost for being late
-    solution: str = ""  # the file that was chosen as the solution, and why
+    solution: str = ""  # the graded files of each piece
     digest: str = ""  # of the submission's files
     lab: str = ""  # the version of the lab that judged it
     notes: list[str] = field(default_factory=list)
@@ -160,7 +164,7 @@ def on_class_scale(g: Grade) -> Grade:
 def grade(graded_class: GradedClass, graded: Graded) -> Grade:
     """Compute the grade of a submission. Raises OSError if its records cannot be read."""
     s, g = graded.submission, graded_class.grading
-    known = graded.records()
+    known, work = graded.records(), s.work_on(graded_class.pieces)
     tests = [_grade_test(graded_class, graded, known, test) for test in graded_class.tests]
     hunted = _grade_hunts(g, known, tests)
     score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
@@ -175,16 +179,34 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         platform=s.platform.name,
         late=s.late,
         penalty=penalty,
-        solution=s.how,
+        solution=_describe_files(s, work),
         digest=s.digest,
         lab=graded.lab,
         notes=list(s.notes),
         reason=graded.trouble,
-        look=[*s.doubts, *map(hunt_summary, hunted), *_remarks(tests)],
+        look=[*s.doubts, *_remarks_on_rivals(work), *map(hunt_summary, hunted), *_remarks(tests)],
         tests=tests,
         hunted=hunted,
         withheld=_why_withheld(graded_class, graded),
     )
+
+
+def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
+    text = s.how
+    for piece, work in graded.items():
+        if piece == s.piece and work.files[1:]:
+            text += f", with {listed(work.files[1:], MAX_FILES)}"
+        elif piece != s.piece and work.files and text:
+            text += f"; the {piece.name}: {listed(work.files, MAX_FILES)}"
+    return text
+
+
+def _remarks_on_rivals(graded: Mapping[Piece, Work]) -> list[str]:
+    return [
+        f"{listed(work.others)} offers {piece.entry_points[0].name}, too: {one_line(work.files[0])} is graded"
+        for piece, work in graded.items()
+        if work.files and work.others
+    ]
 
 
 def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
@@ -196,9 +218,12 @@ def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     students = graded_class.matches.students.get(s.name, ())
     if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
         return question
+    command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
     if s.undecided:
-        command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
         return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
+    for piece, work in s.work_on(graded_class.pieces).items():
+        if work.others and not work.files:
+            return f"its {piece.name} may be in {listed(work.others, MAX_FILES)}. Choose with `{command}`"
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "the hunt has not run. Run `grade` again"
     return ""

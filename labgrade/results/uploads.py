@@ -61,7 +61,8 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
     """
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
-    outlines = {name: s.outlines for name, s in results.submissions.items()}
+    pieces = results.grading.pieces_of({t.test: t.part for g in grades for t in g.tests})
+    outlines = {name: s.outlines_of(pieces) for name, s in results.submissions.items()}
     parts = {t.part for g in grades for t in g.tests}
     similar = alike(outlines, results.grading.syllabus, results.grading.solution_outlines.values(), parts)
     optional = [own_file(out, name) for name in (*PLATFORM_CSV.values(), FEEDBACK_ZIP)]

@@ -55,7 +55,9 @@ class Batch:
     def __init__(self, graded_class: GradedClass, names: Sequence[str]) -> None:
         self.graded_class = graded_class
         self.graded = [graded_class.submissions[name] for name in names]
-        self.processes = Processes(graded_class.grading, graded_class.out)
+        secrets = [path for graded in graded_class for path in graded.submission.paths]
+        secrets += graded_class.roster.paths if graded_class.roster else []
+        self.processes = Processes(graded_class.grading, graded_class.out, secrets)
         self.stage: Stage = STAGES[0]  # the current one
         self.current: list[str] = []  # names of the submissions whose trials are running
 

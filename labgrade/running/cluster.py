@@ -41,7 +41,8 @@ from labgrade.running.launch import Processes
 from labgrade.sandbox.process import SandboxError
 from labgrade.store.trial_results import Block, CostlyFailures, Graded
 from labgrade.submissions.safe_copy import make_folder
-from labgrade.submissions.submission import Submission, take
+from labgrade.submissions.stored_form import from_fields
+from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import Run, Stage
 from labrun import HOME
 from labrun.trial_id import Key
@@ -140,7 +141,7 @@ class Cluster:
             take(s, scratch)
             for path in filter(Path.is_file, scratch.rglob("*")):
                 files[os.fsencode(f"copy/{path.relative_to(scratch)}")] = path.read_bytes()
-        fields = {"name": s.name, "solution": s.solution, "called": s.called, "digest": s.digest}
+        fields = {name: getattr(s, name) for name in ("name", "solution", "called", "digest", "work", "by_old_rules")}
         job = Job(version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly)
         return msgspec.msgpack.encode(job)
 
@@ -210,7 +211,8 @@ def _run(job: Job, done: Done) -> Done:
         results = scratch / "results"
         make_folder(results)
         grading = job.grading.moved_to(scratch / "tests")
-        graded = Graded(Submission(path, piece=grading.syllabus.piece, **job.submission), results, costly=job.costly)
+        submission = replace(from_fields(path, (), job.submission), piece=grading.syllabus.piece)
+        graded = Graded(submission, results, costly=job.costly)
         Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
         runs = [Run(run).packed() for run in sorted(graded.runs.glob("*"))]
         trouble = results / "trouble.log"

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import compileall
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +24,8 @@ from labgrade.sandbox.kinds import choose
 from labgrade.sandbox.process import MEGABYTE, OVERHEAD, Limits, Process, SandboxError
 from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
-from labgrade.submissions.pieces import add_modules, find_piece
+from labgrade.submissions.find_solution import Work, folder_of
+from labgrade.submissions.given_modules import add_modules
 from labgrade.worker.run_folder import Plan, Run, Stage
 from labrun import HOME, PACKAGES
 from labrun.catalog.record import Lab
@@ -43,7 +44,8 @@ MAX_SERVERS = 7  # in one trial
 class Processes:
     """Starts the processes of one grading, whose results go to `out`. Raises GradingError without a sandbox."""
 
-    def __init__(self, grading: Grading, out: Path) -> None:
+    def __init__(self, grading: Grading, out: Path, secrets: Sequence[Path] = ()) -> None:
+        """`secrets` are the files and folders besides `out` that no submission may read."""
         self.grading = grading
         labs = [HOME / name for name in PACKAGES]
         syllabus, own_tests = grading.syllabus, list(map(Path, grading.tests))
@@ -61,6 +63,7 @@ class Processes:
             kind, hidden = ("none", []) if grading.trusted else (grading.sandbox, hidden)
             self._sandbox = choose(kind, readable=readable, hidden=hidden, path=[HOME, *libraries])
             self._sandbox.check(out)
+            self._sandbox.keep_secret([out, *secrets])
         except SandboxError as e:
             raise GradingError(str(e)) from None
         self.line = self._sandbox.line  # names the sandbox in the output
@@ -116,7 +119,7 @@ class Processes:
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             f"--extended-rules={g.extended_rules}",
             *options,
-            *_choose_solutions(g, labs, solution, copy),
+            *_choose_solutions(g, labs, solution, block.graded.submission.work, copy),
             f"--timeout={0 if virtual else g.limit_of(stage)}",
         ]
         return (self._no_sandbox if judge else self._sandbox).start(
@@ -130,7 +133,9 @@ class Processes:
         )
 
 
-def _choose_solutions(g: Grading, labs: Sequence[Lab], solution: str, copy: Path) -> list[str]:
+def _choose_solutions(
+    g: Grading, labs: Sequence[Lab], solution: str, work: Mapping[str, Work], copy: Path
+) -> list[str]:
     """Return the options that name the pieces of a submission for the tests of some labs. Raises Refused.
 
     A trusted solution is the lab's subject, and runs on the course's solutions or the references for the other pieces.
@@ -139,6 +144,6 @@ def _choose_solutions(g: Grading, labs: Sequence[Lab], solution: str, copy: Path
         lab = max(labs, key=lambda lab: len(lab.pieces))
         bases = [f"{piece.option}={g.solutions[piece.key]}" for piece in lab.pieces[:-1] if piece.key in g.solutions]
         return [*bases, f"{lab.subject.option}={solution}"]
-    later = {piece: lab for lab in labs for piece in lab.pieces[1:]}
-    options = [f"{piece.option}={find_piece(piece, lab, copy)}" for piece, lab in later.items()]
+    later = dict.fromkeys(piece for lab in labs for piece in lab.pieces[1:])
+    options = [f"{piece.option}={folder_of(piece, work, copy)}" for piece in later]
     return [*options, f"{labs[0].pieces[0].option}={solution}"]

@@ -53,13 +53,16 @@ def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
         options += ["--ro-bind-try", path, path]
     for path in DEVICES:
         options += ["--dev-bind", path, path]
+    covered = list(filter(os.path.isdir, files.hidden_in_shown))
     for path in files.hidden_in_shown:
-        options += ["--tmpfs", path, "--remount-ro", path] if os.path.isdir(path) else ["--ro-bind", "/dev/null", path]
+        options += ["--tmpfs", path] if path in covered else ["--ro-bind", "/dev/null", path]
     if job.copy:
         options += ["--ro-bind", str(job.copy), ORIGINAL, *tmpfs(str(job.copy), job.limits.folder_size)]
     if job.writable:
+        for path in sorted(_parents([job.writable])):  # again, because it may lie in a covered folder
+            options += ["--dir", path]
         options += ["--bind", str(job.writable), str(job.writable)]
-    return options
+    return [*options, *(word for path in covered for word in ("--remount-ro", path))]
 
 
 def shown_below_tmp(files: VisibleFiles) -> list[str]:

@@ -109,6 +109,20 @@ def probe(forked: Forked) -> None:
     forked.confine()
 
 
+def find_readable(forked: Forked) -> None:
+    """A function for `fork_from` that reads paths from its input, and prints the number of each that it can read."""
+    paths = sys.stdin.buffer.read().split(b"\0")
+    forked.confine()
+    call = _c_library()  # and not `open`, which an audit hook may refuse although the system allows it
+    for number, path in enumerate(paths):
+        try:
+            os.close(call("open", path, os.O_RDONLY))
+        except OSError:
+            continue
+        if os.path.isfile(path):  # and not /dev/null in its place
+            print(number)
+
+
 class Forked:
     """The sandbox of the processes that a fork server forks."""
 

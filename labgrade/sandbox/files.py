@@ -14,6 +14,8 @@ from labgrade.sandbox.process import SandboxError
 
 SYSTEM = ("/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime")
 DEVICES = ("/dev/null", "/dev/zero", "/dev/urandom")
+# The parts of an installation or an environment that Python needs. `python -m venv .` shares its folder with a course.
+PARTS_OF_PYTHON = ("bin", "lib", "lib64", "pyvenv.cfg", "share/zoneinfo")
 PYTHON_TIMEOUT = 20.0  # s for another interpreter to name its folders
 
 
@@ -24,7 +26,9 @@ class VisibleFiles:
     """
 
     def __init__(self, python: str, readable: Sequence[str], hidden: Sequence[str]) -> None:
-        self.shown = [*SYSTEM, *_folders_of_python(python), *readable]
+        parts = [Path(prefix, part) for prefix in _prefixes_of(python) for part in PARTS_OF_PYTHON]
+        of_python = [str(part) for part in parts if part.exists() and not any(map(part.is_relative_to, SYSTEM))]
+        self.shown = [*SYSTEM, *of_python, *readable]
         names = dict.fromkeys(name for path in hidden for name in (path, os.path.realpath(path)))
         self.hidden = list(dict.fromkeys(os.path.realpath(found) for name in names for found in _with_bytecode(name)))
 
@@ -37,6 +41,19 @@ class VisibleFiles:
             found += [shown + path.removeprefix(real) for path in self.hidden if path.startswith(f"{real}/")]
         outermost = [path for path in found if not any(path.startswith(f"{other}/") for other in found)]
         return list(filter(os.path.exists, dict.fromkeys(outermost)))
+
+    @functools.cached_property
+    def _real_shown(self) -> set[Path]:
+        return {Path(os.path.realpath(path)) for path in self.shown}
+
+    def surround(self, path: Path) -> bool:
+        """Whether a path lies in a shown folder."""
+        return not self._real_shown.isdisjoint(Path(os.path.realpath(path)).parents)
+
+    def lie_in(self, path: Path) -> bool:
+        """Whether a path is a shown one, or contains one."""
+        real = os.path.realpath(path)
+        return any(shown.is_relative_to(real) for shown in self._real_shown)
 
     def without_hidden(self) -> tuple[list[str], list[str]]:
         """Return the largest shown files and folders without hidden files, and the folders with hidden files in them.
@@ -69,8 +86,8 @@ def check_reachable(*paths: Path | None) -> None:
 
 
 @functools.cache
-def _folders_of_python(executable: str) -> list[str]:
-    """Return the folders that an interpreter needs. Raises SandboxError."""
+def _prefixes_of(executable: str) -> list[str]:
+    """Return the folders of an interpreter's installation and environment. Raises SandboxError."""
     if executable == os.path.abspath(sys.executable):
         return list(dict.fromkeys([sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix]))
     show = "import sys; print(sys.prefix, sys.exec_prefix, sys.base_prefix, sys.base_exec_prefix, sep='\\n')"

@@ -6,7 +6,8 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Any, Literal, TypedDict, Unpack
@@ -16,6 +17,7 @@ from labgrade.sandbox import bubblewrap
 from labgrade.sandbox.confine import STAGE
 from labgrade.sandbox.files import DEVICES, VisibleFiles, check_reachable
 from labgrade.sandbox.process import Job, Process, SandboxError, take_user
+from labrpc.harness.wording import listed, shown_path
 
 Rights = dict[str, Any]  # arguments of labgrade.sandbox.confine.confine
 
@@ -177,11 +179,43 @@ class Sandbox:
         read = [*visible, *DEVICES, *([str(job.copy)] if job.copy else [])]
         return read, listed, [*(str(path) for path in (home, job.writable) if path), "/dev/null"]
 
+    @property
+    def _hides_files(self) -> bool:
+        return self.kind == "bwrap" or self.landlock
+
+    def keep_secret(self, paths: Iterable[Path]) -> None:
+        """Hide files and folders even inside shown ones, and confirm it with a process. Call this before other methods.
+
+        Raises SandboxError if the sandbox should hide one, but does not. A weaker sandbox adds them to its `line`.
+        """
+        if self.kind == "none":
+            return
+        secrets = [path.absolute() for path in paths if not self._files.lie_in(path)]  # the staff may grade the lab
+        if self._hides_files:
+            self.hidden = [*self.hidden, *map(str, filter(self._files.surround, secrets))]
+            self._files = VisibleFiles(self.python, self.readable, self.hidden)
+        readable = listed([shown_path(path) for path in self._find_readable(secrets)])
+        if readable and self._hides_files:
+            raise SandboxError(f"the sandbox {self.kind} does not hide {readable}: move the course to another folder")
+        if readable:
+            self.line += f". WARNING: a submission can read {readable}; bubblewrap or Landlock would hide them"
+
+    def _find_readable(self, paths: Sequence[Path]) -> list[Path]:
+        """Return the files that a process can read, and the folders in which it can read the first file."""
+        files = [next(filter(os.path.isfile, path.rglob("*")), path) if path.is_dir() else path for path in paths]
+        with tempfile.TemporaryFile() as names, tempfile.TemporaryFile() as numbers:
+            names.write(b"\0".join(os.fsencode(os.path.realpath(file)) for file in files))
+            names.seek(0)
+            with self.run(Job("__main__:find_readable", forks=True), stdin=names.fileno(), stdout=numbers) as process:
+                if process.wait(PROBE_TIMEOUT) != 0:
+                    raise SandboxError(f"the sandbox {self.kind} could not confirm that it hides the course's files")
+            numbers.seek(0)
+            return [paths[int(number)] for number in numbers]
+
     def describe(self) -> str:
         """The protection by `bwrap` or `user` in one line. For `none`, `choose` writes a warning instead."""
         user = "is a user of its own" if self.own_user else "has a user namespace of its own"
-        hides = self.kind == "bwrap" or self.landlock
-        files = "sees Python, the lab and itself" if hides else "reads all files that every user can"
+        files = "sees Python, the lab and itself" if self._hides_files else "reads all files that every user can"
         return f"sandbox {self.kind}: a submission {user}, and {files}; no network"
 
     def probe(self) -> str:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from labgrade.students.matching import match
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
-from labgrade.submissions.submission import Submission, examine
+from labgrade.submissions.submission import Submission, examine, with_old_choice
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
 KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by")  # if a name is read anew
@@ -32,7 +32,7 @@ def reread(s: Submission, read: NameReader) -> Submission:
     if not files:
         name = read(s.path.name)
         return replace(s, student=name.student, id=name.id, platform=name.platform, files=())
-    again = examine(s.name, files, s.decisions, s.piece)
+    again = with_old_choice(examine(s.name, files, s.decisions, s.piece), s)
     if again.path != s.path or not set(filter(os.path.lexists, s.paths)) <= set(again.paths):
         return s
     kept = {name: getattr(s, name) for name in KEPT}

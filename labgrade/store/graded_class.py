@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +25,7 @@ from labgrade.students.roster import Roster
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
+from labrun.catalog.record import Piece
 from labrun.scoring import Counted
 from labrun.trial_id import Key, hunt_of
 
@@ -53,9 +55,17 @@ class GradedClass:
     def __post_init__(self) -> None:
         self.matches = match([graded.submission for graded in self], self.roster)
         self.question_about_list = question_about_list(self.roster, self.out, self.grading)
+        for graded in self:
+            reasons = (work.reason for work in graded.submission.work_on(self.pieces).values())
+            graded.trouble = graded.trouble or next(filter(None, reasons), "")
 
     def __iter__(self) -> Iterator[Graded]:
         return iter(self.submissions.values())
+
+    @functools.cached_property
+    def pieces(self) -> list[Piece]:
+        """The pieces that are graded."""
+        return self.grading.pieces_of(self.tests)
 
     def update(self, submission: Submission) -> None:
         """Store new facts about a submission. Its students stay the same. Raises GradingError."""

@@ -31,6 +31,8 @@ def load_roster(
     titles = [title for table in (roster, groups) if table for title in table.titles]
     if absent := explained.columns.keys() - set(map(title_key, titles)):
         raise GradingError(f"--column: there is no title {min(absent)!r}; the titles are {listed(titles, len(titles))}")
+    if roster:
+        roster.paths += filter(None, (roster_file, groups_file))
     if roster and groups:
         add_groups(roster, groups)
     return roster

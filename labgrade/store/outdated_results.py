@@ -12,13 +12,13 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
 from labgrade.submissions.installed_packages import packages_of
-from labgrade.submissions.last_attempt import last_attempt
-from labgrade.submissions.safe_copy import Copy, Refused
-from labgrade.submissions.submission_copy import copy_submission
+from labgrade.submissions.submission import is_unchanged
 from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.wording import listed
+from labrun.catalog.own import FILE_NAME
 
 CHANGED = "its files have changed"
+DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # among the pages of a lab
 
 
 def why_outdated(graded: Graded, read: NameReader) -> str:
@@ -32,26 +32,21 @@ def why_outdated(graded: Graded, read: NameReader) -> str:
     if files[-1].name.late != s.export_name.late:
         return CHANGED
     with scratch_folder() as scratch:
-        copy = Copy(scratch, s.piece)
-        try:
-            copy_submission(last_attempt(files, s.piece, s.decisions.rejected).files, copy)
-        except Refused:
-            return CHANGED
-        if copy.digest() != s.digest and [digest.hex() for digest in copy.files.values()] != [s.only_file]:
+        if not is_unchanged(s, files, scratch):
             return CHANGED
         return changed_packages(graded, s.packages, packages_of(scratch))
 
 
 def describe_own_tests(grading: Grading) -> tuple[str, ...]:
-    """The name and a digest of each Python file of the course's own. Comments and layout do not count."""
-    skeleton = grading.syllabus.piece.files[0].skeleton  # no trial runs it
+    """The name and a digest of each file that the course's tests may need. Comments and layout of code do not count."""
+    unread = FILE_NAME, grading.syllabus.piece.files[0].skeleton
     found = []
     for name, file in grading.course_files().items():
-        if file.suffix != ".py" or name == skeleton:
+        if name in unread or file.suffix in DOCUMENTS:
             continue
         with contextlib.suppress(OSError, SyntaxError):
-            code = ast.unparse(parse(file.read_bytes()))
-            found.append(f"{name} {hashlib.sha256(code.encode()).hexdigest()}")
+            content = ast.unparse(parse(file.read_bytes())).encode() if file.suffix == ".py" else file.read_bytes()
+            found.append(f"{name} {hashlib.sha256(content).hexdigest()}")
     return tuple(found)
 
 

@@ -16,7 +16,7 @@ from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import ReadName, group_files, names_a_person
 from labgrade.submissions.last_attempt import last_attempt, newest_upload
-from labgrade.submissions.submission import Submission, examine
+from labgrade.submissions.submission import Submission, examine, with_old_choice
 from labrpc.harness.wording import one_line
 
 
@@ -61,9 +61,9 @@ def continued(s: Submission, before: Submission | None) -> Submission:
     """Carry the decisions about a stored submission over to the files that were found for it now."""
     if before is None:
         return s
-    if before.decisions.rejected:
+    if before.decisions.rejected or before.decisions.chosen:
         s = replace(examine(s.name, s.handed_in, before.decisions, s.piece), receipt=s.receipt)
-    return _with_decisions_of(before, s)
+    return _with_decisions_of(before, with_old_choice(s, before))
 
 
 def examine_again(stored: Submission, read: NameReader, file: str | None = None) -> Submission:
@@ -73,7 +73,10 @@ def examine_again(stored: Submission, read: NameReader, file: str | None = None)
     """
     files = stored.files_on_disk(read)
     if file and not (files and last_attempt(files, stored.piece).rivals_of(file)):
-        files = _replacing_files(stored, Path(os.path.abspath(file)), read)
+        if files and (choices := _choices_with(examine(stored.name, files, stored.decisions, stored.piece), file)):
+            stored = stored.deciding(chosen=choices)
+        else:
+            files = _replacing_files(stored, Path(os.path.abspath(file)), read)
     if not files:
         raise GradingError(f"{one_line(str(stored.path))} is gone: name the file of {stored.name} with --file")
     rejected = set(stored.decisions.rejected)
@@ -92,6 +95,17 @@ def examine_again(stored: Submission, read: NameReader, file: str | None = None)
     if stored.export_name.late:
         s = s.deciding(late=stored.late)
     return replace(s, platform=stored.platform, student=stored.student, id=stored.id)
+
+
+def _choices_with(s: Submission, file: str) -> tuple[tuple[str, str], ...]:
+    """Return the staff's choices with `file`, if it names one of several candidates in a submission, or its folder."""
+    meant = {Path(os.path.abspath(file)), s.path / file}
+    for work in (work for work in s.work.values() if work.others):
+        candidates = [*work.files[:1], *work.others]
+        named = [name for name in candidates if meant & {s.path / name, (s.path / name).parent} - {s.path}]
+        if len(named) == 1:
+            return *(choice for choice in s.decisions.chosen if choice[0] not in candidates), (named[0], s.digest)
+    return ()
 
 
 def _first_student(s: Submission, read: NameReader) -> str:

@@ -25,6 +25,11 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
             f"{one_line(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class "
             f"list and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
         )
+    if s.receipt and s.receipt.problem and not s.decisions.assigned:
+        return (
+            f"its entry in Gradescope's export cannot be read ({s.receipt.problem}). Export the submissions again, or "
+            f"run `assign {out} {s.name} STUDENT`"
+        )
     status = matches.status(s)
     if status in NOT_HANDED_IN and status != s.decisions.answered_status:
         return (

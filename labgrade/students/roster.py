@@ -103,6 +103,7 @@ class Roster:
         self.statuses: Mapping[str, Status] = meanings.statuses
         self.file = shown(file, NAME)
         self.groups_data = b""  # the file from which the students have their groups, if it is another one
+        self.paths: list[Path] = []  # that the command line names for the list and its groups
         self.notes: list[str] = []
         text = self._decode(data)
         self.newline = next((end for end in ("\r\n", "\n", "\r") if end in text), "\n")

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import bz2
+import contextlib
+import functools
 import gzip
 import io
+import itertools
 import lzma
 import os
 import re
@@ -14,12 +17,13 @@ import tarfile
 import unicodedata
 import zipfile
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import IO, Literal, cast
+from typing import IO, Any, Literal, NamedTuple, cast
 
 from labgrade.submissions.safe_copy import GRADERS_OWN, PIECE, SPECIAL, Copy, Reader, Refused, is_ignored, make_folder
 from labrpc.harness.wording import one_line
+from labrun.solution.in_folder import PARTS_OF_ENVIRONMENT, SIGNS_OF_ENVIRONMENT
 
 Kind = Literal["zip", "tar", ""]
 """The kind of an archive. A tar may be compressed. "" means that a file is no archive."""
@@ -27,6 +31,12 @@ Kind = Literal["zip", "tar", ""]
 Decompress = Callable[[IO[bytes]], Reader]
 MAGIC: dict[bytes, Decompress] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ\0": lzma.open}
 """How to decompress a file, by its first bytes."""
+
+SLACK = 10  # how many times the limits an archive may hold, because its ignored files must be read, too
+_SIGN_OF_ENVIRONMENT, _PART_OF_ENVIRONMENT = (
+    re.compile(f"(?<![^/])({'|'.join(map(re.escape, names))})(?![^/])")
+    for names in (SIGNS_OF_ENVIRONMENT, PARTS_OF_ENVIRONMENT)
+)
 
 
 def kind_of_archive(file: IO[bytes], name: str) -> Kind:
@@ -56,10 +66,46 @@ def names_in_zip(path: Path) -> list[str]:
         return []
 
 
-def unpack(copy: Copy, file: IO[bytes], kind: Kind) -> None:
-    """Add an archive's files to a copy. Raises Refused."""
+class _Member(NamedTuple):
+    path: str
+    is_folder: bool
+    open: Callable[[], IO[bytes]] | None  # None for a link or a special file
+
+
+def list_members(copy: Copy, file: IO[bytes], kind: Kind) -> list[str]:
+    """Return the paths in an archive. Raises Refused."""
+    most = SLACK * copy.limits.entries
+    with _refusing_errors(copy):
+        paths = [member.path for member in itertools.islice(_members(copy, file, kind), most + 1)]
+    if len(paths) > most:
+        raise Refused(f"{copy.label} holds more than {most:,} entries: {copy.advice}")
+    return paths
+
+
+def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str] = ()) -> None:
+    """Add an archive's files to a copy, without environments. `paths` come from `list_members`. Raises Refused."""
+    tops = set()
+    if not copy.by_old_rules:
+        signs = map(_SIGN_OF_ENVIRONMENT.search, paths or list_members(copy, file, kind))
+        tops = {sign.string[: sign.start()] for sign in signs if sign}
+    with _refusing_errors(copy):
+        for member in _members(copy, file, kind):
+            if any(member.path[: part.start()] in tops for part in _PART_OF_ENVIRONMENT.finditer(member.path)):
+                continue
+            name = _make_place(copy, member.path)
+            if name is None or member.is_folder:
+                continue
+            if member.open is None:
+                copy.note(f"left out {one_line(name)}: {SPECIAL}")
+                continue
+            with member.open() as content:
+                copy.store(name, content)
+
+
+@contextlib.contextmanager
+def _refusing_errors(copy: Copy) -> Iterator[None]:
     try:
-        (_unzip if kind == "zip" else _untar)(copy, file)
+        yield
     except (OSError, zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError, ValueError) as e:
         if isinstance(e, OSError) and e.errno in GRADERS_OWN:
             raise
@@ -71,22 +117,21 @@ def unpack(copy: Copy, file: IO[bytes], kind: Kind) -> None:
         raise Refused(f"{copy.label} is packed in an unusual way ({one_line(str(e))}): use ordinary zip") from None
 
 
-def _unzip(copy: Copy, file: IO[bytes]) -> None:
-    _check_directory(file, copy.label, copy.limits.entries, copy.advice)
+def _members(copy: Copy, file: IO[bytes], kind: Kind) -> Iterator[_Member]:
+    file.seek(0)
+    return _members_of_zip(copy, file) if kind == "zip" else _members_of_tar(copy, file)
+
+
+def _members_of_zip(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
+    _check_directory(file, copy.label, SLACK * copy.limits.entries, copy.advice)
     with _open_zip(file) as whole:
         for info in whole.infolist():
             mode = info.external_attr >> 16 if info.create_system == 3 else 0  # 3: made on Unix
             path = _name_of(info)
-            name = _make_place(copy, path)
-            if name is None or path.endswith("/") or stat.S_ISDIR(mode):
-                continue
-            if stat.S_IFMT(mode) not in (0, stat.S_IFREG):
-                copy.note(f"left out {one_line(name)}: {SPECIAL}")
-                continue
             if info.flag_bits & 1:
-                raise Refused(f"{copy.label} is encrypted, at {one_line(name)}: pack it without a password")
-            with whole.open(info) as content:
-                copy.store(name, content)
+                raise Refused(f"{copy.label} is encrypted, at {one_line(path)}: pack it without a password")
+            opener = functools.partial(whole.open, info) if stat.S_IFMT(mode) in (0, stat.S_IFREG) else None
+            yield _Member(path, path.endswith("/") or stat.S_ISDIR(mode), opener)
 
 
 def _open_zip(file: IO[bytes]) -> zipfile.ZipFile:
@@ -114,22 +159,16 @@ def _check_directory(file: IO[bytes], label: str, entries: int, advice: str = ""
         raise Refused(f"{label} holds more than {entries:,} entries: {advice}")
 
 
-def _untar(copy: Copy, file: IO[bytes]) -> None:
+def _members_of_tar(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
     head = file.read(6)
     file.seek(0)
     content = next((decompress(file) for magic, decompress in MAGIC.items() if head.startswith(magic)), file)
-    # A compressed tar must be read to its end, with its ignored files. So it may unpack to ten times the limit
-    stream = _Bounded(content, 10 * copy.limits.size, copy)
+    stream = _Bounded(content, copy)
     with tarfile.open(mode="r|", fileobj=cast(IO[bytes], stream)) as whole:
         while (info := whole.next()) is not None:
             whole.members = []  # type: ignore[attr-defined]  # tarfile would keep them all
-            name = _make_place(copy, info.name)
-            if name is None or info.isdir():
-                continue
-            if not info.isreg():
-                copy.note(f"left out {one_line(name)}: {SPECIAL}")
-                continue
-            copy.store(name, cast(IO[bytes], whole.extractfile(info)))
+            opener: Any = functools.partial(whole.extractfile, info) if info.isreg() else None
+            yield _Member(info.name, info.isdir(), opener)
         while stream.read():  # to the end, where a compressed stream has its checksum
             pass
 
@@ -139,10 +178,10 @@ def _make_place(copy: Copy, name: str) -> str | None:
     parts = [part for part in unicodedata.normalize("NFC", name).split("/") if part not in ("", ".")]
     if name.startswith("/") or ".." in parts or re.match(r"[A-Za-z]:", name):
         raise Refused(f"{copy.label} holds the path {one_line(name)}, which leads out of it: pack the folder again")
-    copy.count_entry(len(parts))
     if not parts or any(map(is_ignored, parts)):
         return None
     parts = [*copy.below.split("/")[:-1], *parts]
+    copy.count_entry(len(parts))
     for upper in range(1, len(parts)):
         folder = copy.root.joinpath(*parts[:upper])
         if not folder.is_dir():
@@ -153,14 +192,13 @@ def _make_place(copy: Copy, name: str) -> str | None:
 class _Bounded:
     """A stream that raises Refused after a number of bytes, because a few compressed bytes can unpack to terabytes."""
 
-    def __init__(self, stream: Reader, limit: int, copy: Copy) -> None:
+    def __init__(self, stream: Reader, copy: Copy) -> None:
         self._stream = stream
-        self._left = limit
         self._copy = copy
 
     def read(self, size: int = PIECE, /) -> bytes:
-        piece = self._stream.read(min(size, self._left + 1))
-        self._left -= len(piece)
-        if self._left < 0:
+        piece = self._stream.read(min(size, PIECE))
+        self._copy.decompressed += len(piece)
+        if self._copy.decompressed > 2 * SLACK * self._copy.limits.size:  # a tar is listed, and then unpacked
             raise Refused(f"{self._copy.label} unpacks to far more than it is: {self._copy.advice}")
         return piece

@@ -15,6 +15,7 @@ class Decisions:
     assigned: str = ""  # `assign`: the ID, e-mail address or name of its author
     senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the chosen sender
     rejected: tuple[str, ...] = ()  # `regrade --file`: keys of attempts that lost (labgrade.submissions.last_attempt)
+    chosen: tuple[tuple[str, str], ...] = ()  # `regrade --file`: main files that count, each with Submission.digest
     replaced_upload: int = 0  # `regrade --file`: Canvas's number for the newest file that was replaced
     removed: bool = False  # `remove`; until its files change
     answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change

@@ -1,22 +1,22 @@
-"""Choose the solution of a submission (labrun.solution.in_folder), and tell graders about doubts and refusals."""
+"""Choose the pieces of a submission (labrun.solution.in_folder), and word the reasons why one cannot be graded."""
 
 from __future__ import annotations
 
 import contextlib
 import posixpath
 import sys
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
-from labgrade.submissions.similar_submissions import outline
-from labrpc.harness.wording import listed, one_line
-from labrun.catalog import LABS
+from labgrade.submissions.similar_submissions import long_outlines
+from labrpc.harness.wording import joined, listed, one_line
+from labrun.catalog import LABS, pieces_from
 from labrun.catalog.own import FILE_NAME
-from labrun.solution.in_folder import LAB, Folder, Source, TooMuchSource
-from labrun.solution.piece_folders import find_folders
-
-__all__ = ["LAB", "RESERVED", "Choice", "Source", "choose", "choose_file"]
+from labrun.catalog.record import Piece
+from labrun.solution.in_folder import LAB, Folder, TooMuchSource
 
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 """The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""
@@ -24,105 +24,102 @@ RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 _YIELDING = {lab.package for lab in LABS if lab.sign_of_package}  # packages that a student's module may replace
 
 
+@dataclass(frozen=True, slots=True)
+class Work:
+    """A student's work on one piece. Paths are relative to the submission's folder."""
+
+    files: tuple[str, ...] = ()  # the graded modules, the main one first; empty if none can be graded
+    others: tuple[str, ...] = ()  # the main files of the other candidates; without `files`, the staff must choose
+    outlines: tuple[str, ...] = ()  # of `files` (labgrade.submissions.similar_submissions)
+    reason: str = ""  # why there are no `files`
+
+
 class Choice(NamedTuple):
+    """The place of a submission's first piece."""
+
     solution: str  # for the piece's option, in the folder of the copy
     called: str  # the same in the student's own folder of the lab
-    how: str  # the file, and why it was chosen
-    outlines: tuple[str, ...] = ()  # to find similar submissions (labgrade.submissions.similar_submissions)
+    how: str  # for people
 
 
-def choose_file(copy: Copy, name: str, own: str) -> Choice:
-    """Choose the only file of a copy, which the student calls `own`. Raises Refused without an entry point."""
-    piece, source = copy.piece, _folder(copy).source(name)
-    if source.problem:
-        raise Refused(f"{one_line(own)} {source.problem}")
-    if not source.mentions:
-        advice = f": see {piece.package}/api.py of the lab" if piece.package else ""
-        raise Refused(f"{one_line(own)} offers no {piece.entry_points[0]}{advice}")
-    # A student, the staff or a platform may have renamed the file for handing in
-    fitting = (file for file in piece.usual_files[1:] if own.lower().startswith(file.removesuffix(".py")))
-    called = next(fitting, piece.main_file)
-    return Choice(name, called, one_line(own), (_outline(source),))
+def find_work(copy: Copy, chosen: Collection[str] = ()) -> dict[str, Work]:
+    """Return the work on each piece, by the piece's key. `chosen` are main files that the staff has chosen."""
+    return {piece.key: _find_piece(copy, piece, chosen) for piece in pieces_from(copy.piece)}
 
 
-def choose(copy: Copy, rivals: bool = False) -> Choice:
-    """Choose the solution among the files of a copy. Raises Refused.
+def folder_of(piece: Piece, known: Mapping[str, Work], root: Path) -> str:
+    """Return the folder of a later piece in a copy. Search for it if it is not `known`. Raises Refused."""
+    copy = Copy(root, piece)
+    if piece.key not in known:
+        copy.folder = Folder.on_disk(root)
+    work = known.get(piece.key) or _find_piece(copy, piece, ())
+    if not work.files:
+        raise Refused(work.reason)
+    return posixpath.dirname(work.files[0]) or "."
 
-    With `rivals`, some files may be from an earlier attempt. Of several solutions, the last is chosen, with a doubt.
-    """
-    folder, usual, entry = _folder(copy), copy.piece.usual_files[0], copy.piece.entry_points[0].name
-    if not folder.python:
-        held = [f"it holds {listed(sorted(copy.files))}"] if copy.files else []
-        reasons = [*held, *copy.notes()]
-        why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
-        raise Refused(f"{copy.label} holds no Python file{why}: hand in {usual}")
+
+def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
+    folder, entry = copy.folder, piece.entry_points[0].name
     try:
-        found = folder.find_solution()
+        found = folder.find(piece)
+        if copy.unreadable and not found.is_own:  # the work may be in there
+            return Work(reason=copy.unreadable[0])
+        if not found.candidates:
+            return Work(reason=_why_missing(copy, piece))
     except TooMuchSource:
         most = f"{copy.limits.sources / MEGABYTE:g} MB"
-        raise Refused(
-            f"{copy.label} holds more than {most} of Python to look for {entry} in: hand in {usual}"
-        ) from None
-    if rivals and len(found.files) > 1:
-        plain = [name for name in found.files if "/" not in name] or found.files  # an archive may hold the whole lab
-        newest = next(name for name in reversed(copy.files) if name in plain)
-        copy.doubts.append(f"{listed(found.files)} offer {entry}: {one_line(newest)} is graded")
-        return _chosen(copy, folder, newest)
-    name = found.best
-    if not found.files:
-        raise Refused(f"{copy.label} holds no file that offers {entry}, only {listed(folder.python)}")
-    if name is None:
-        instead = "" if any(name.endswith(f"/{usual}") for name in found.files) else f", or call it {usual}"
-        several = f"{len(found.files)} files that offer {entry} ({listed(found.files)})"
-        raise Refused(f"{copy.label} holds {several}: hand in one{instead}")
-    if problem := folder.source(name).problem:
-        raise Refused(f"{one_line(name)} in {copy.label} {problem}")
-    if found.rule != "settings" and (others := folder.other_solutions(name) or sorted({*found.files} - {name})):
-        copy.doubts.append(f"{listed(others)} offers {entry}, too: {one_line(name)} is graded")
-    is_only = found.rule == "search" and len(found.files) == 1
-    return _chosen(copy, folder, name, f" (the only file that offers {entry})" if is_only else "")
+        return Work(reason=f"{copy.label} holds more than {most} of Python to look for {entry} in: {copy.advice}")
+    main = next((name for name in found.candidates if name in chosen), found.chosen)
+    others = tuple(name for name in found.candidates if name != main)
+    if not main:
+        several = f"{len(others)} files that offer {entry} ({listed(others)})"
+        return Work(others=others, reason=f"{copy.label} holds {several}: hand in only your own {piece.name}")
+    if piece.is_one_file and (problem := folder.problem(piece, main)):
+        where = one_line(copy.own_name) or f"{one_line(main)} in {copy.label}"
+        return Work(others=others, reason=f"{where} {problem}")
+    files, outlines = folder.modules(piece, main), []
+    for name in files:
+        with contextlib.suppress(TooMuchSource):
+            outlines.append(folder.parsed(name).outline)
+    return Work(tuple(files), others, tuple(long_outlines(outlines)))
 
 
-def _folder(copy: Copy) -> Folder:
-    return Folder(copy.root, copy.files, copy.limits.source, copy.limits.sources, copy.piece)
+def _why_missing(copy: Copy, piece: Piece) -> str:
+    folder, entry = copy.folder, piece.entry_points[0]
+    if not piece.is_one_file:
+        lab = next(lab for lab in LABS if lab.subject == piece)
+        files, folders = joined(piece.entry_files), joined(other.package for other in lab.pieces)
+        return f"there is no {piece.name}, which is a folder with {files}: hand in the folders {folders}"
+    if copy.own_name:
+        advice = f": see {piece.package}/api.py of the lab" if piece.package else ""
+        return f"{one_line(copy.own_name)} {folder.problem(piece, copy.only_file) or f'offers no {entry}{advice}'}"
+    if folder.python:
+        return f"{copy.label} holds no file that offers {entry.name}, only {listed(folder.python)}"
+    reasons = [*([f"it holds {listed(sorted(copy.files))}"] if copy.files else []), *copy.notes()]
+    why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
+    return f"{copy.label} holds no Python file{why}: hand in {piece.usual_files[0]}"
 
 
-def _outline(source: Source) -> str:
-    return outline(source.tree) if source.tree else ""
-
-
-def _chosen(copy: Copy, folder: Folder, name: str, how: str = "") -> Choice:
-    parent, file = posixpath.split(name)
-    outlines, later_files = [], _examine_later_pieces(copy)
-    with contextlib.suppress(TooMuchSource):  # the files beside it may be too large to be parsed
-        beside = [other for other in folder.python if posixpath.dirname(other) == parent]
-        for other in dict.fromkeys([*beside, *later_files]):
-            outlines.append(_outline(folder.source(other)))
-    for module in sorted(folder.source(name).imports & ((LAB - _YIELDING) | sys.stdlib_module_names)):
+def describe_choice(copy: Copy, work: Work) -> Choice:
+    """Describe the work on the first piece, and note the modules that an import does not find. Raises Refused."""
+    if not work.files:
+        raise Refused(work.reason)
+    piece, name = copy.piece, work.files[0]
+    if own := copy.own_name:  # a student, the staff or a platform may have renamed the file for handing in
+        fitting = (file for file in piece.usual_files[1:] if own.lower().startswith(file.removesuffix(".py")))
+        return Choice(name, next(fitting, piece.main_file), one_line(own))
+    (parent, file), imports = posixpath.split(name), copy.folder.parsed(name).absolute_imports
+    for module in sorted(imports & ((LAB - _YIELDING) | sys.stdlib_module_names)):
         namesake = posixpath.join(parent, f"{module}.py")
         if namesake in copy.files and namesake != name:  # in the student's own runs, pytest may find this file first
             whose = "the lab" if module in LAB else "Python"
             copy.note(f"{module}.py beside {one_line(name)} is not what `import {module}` finds: {whose} has one, too")
     path = parent if file == "__init__.py" else name
     solution = f"{copy.root.name}/{path}".rstrip("/")
-    called = _path_in_lab(copy, path, folder.source(name)) or "."
-    return Choice(solution, called, f"{one_line(name)} in {copy.label}{how}", tuple(outlines))
+    return Choice(solution, _path_in_lab(copy, path, imports) or ".", f"{one_line(name)} in {copy.label}")
 
 
-def _examine_later_pieces(copy: Copy) -> list[str]:
-    """Return the files that students write in the labs that build on a copy's piece. Add a doubt for rival folders."""
-    files = []
-    for piece in (lab.subject for lab in LABS if copy.piece in lab.pieces[:-1]):
-        found = find_folders(piece, copy.root)
-        folders = [candidate.folder.relative_to(copy.root) for candidate in found]
-        files += [(folder / Path(file.reference).name).as_posix() for folder in folders for file in piece.files]
-        if len(found) > 1 and found[0].ties_with(found[1]):
-            best, rival = (one_line(folder.as_posix()) for folder in folders[:2])
-            copy.doubts.append(f"the folder {rival} holds a {piece.name}, too: the one in {best} counts")
-    return [name for name in files if name in copy.files]
-
-
-def _path_in_lab(copy: Copy, path: str, source: Source) -> str:
+def _path_in_lab(copy: Copy, path: str, imports: Collection[str]) -> str:
     """The path of a submission's solution in the student's folder of the lab, given its path in the submission."""
     piece = copy.piece
     sign_of_lab = f"{piece.package}/api.py" if piece.package else FILE_NAME
@@ -133,5 +130,5 @@ def _path_in_lab(copy: Copy, path: str, source: Source) -> str:
     if file != piece.usual_files[0]:
         return path
     package = posixpath.basename(parent) or copy.root.name
-    imports_its_folder = any(module.partition(".")[0] == package for module in source.imports)
+    imports_its_folder = any(module.partition(".")[0] == package for module in imports)
     return f"{package}/{file}" if imports_its_folder else piece.main_file

@@ -5,20 +5,13 @@ from __future__ import annotations
 import functools
 import importlib.metadata
 import re
-import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from labgrade.submissions.find_solution import LAB
 from labrun.lab_files import STUDENT_PACKAGES
+from labrun.solution.in_folder import LAB
+from labrun.solution.needed_files import imported_by
 
-# The files are searched and not parsed, because a submission may have megabytes of Python beside its solution.
-_IMPORT = re.compile(
-    rb"""^[ \t]*from[ \t]+(\w+)[\w.]*[ \t]+import\b
-    | (?:^|[:;])[ \t]*import[ \t]+([\w., \t]+)
-    | (?:import_module|__import__)\([ \t]*["'](\w+)""",
-    re.MULTILINE | re.VERBOSE,
-)
 _NOT_THE_STUDENTS = LAB - set(STUDENT_PACKAGES)  # folders and files of a whole handout
 
 
@@ -30,8 +23,8 @@ def packages_of(folder: Path) -> tuple[str, ...]:
     files = [file.relative_to(folder) for file in folder.rglob("*.py") if file.is_file()]
     own = {name for file in files for name in file.with_suffix("").parts}
     students = [file for file in files if _NOT_THE_STUDENTS.isdisjoint(file.with_suffix("").parts[1:])]
-    imported = {module for file in students for module in _imports((folder / file).read_bytes())}
-    foreign = imported - own - LAB - sys.stdlib_module_names
+    imported = {module.partition(".")[0] for file in students for module in imported_by(folder / file)}
+    foreign = imported - own - LAB
     return _with_requirements(name for module in foreign for name in installed_modules().get(module, ()))
 
 
@@ -39,11 +32,6 @@ def packages_of(folder: Path) -> tuple[str, ...]:
 def installed_modules() -> Mapping[str, list[str]]:
     """The names of the packages that provide each top-level module."""
     return importlib.metadata.packages_distributions()
-
-
-def _imports(code: bytes) -> Iterator[str]:
-    for found in _IMPORT.findall(code):
-        yield from re.findall(r"(?:^|,)\s*(\w+)", b"".join(found).decode())
 
 
 def _with_requirements(names: Iterable[str]) -> tuple[str, ...]:

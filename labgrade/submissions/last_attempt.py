@@ -3,15 +3,13 @@
 A download has only each student's last attempt. But a second download may lie beside the first one, or be unpacked over
 it, and a student may hand in two solutions at once. Canvas's numbers tell which file is newer, and for Moodle the
 files' times do. Files whose numbers or times are close together may belong to one attempt, so a person must choose
-(`regrade NAME --file FILE`). Until then the usual rules choose the solution (labgrade.submissions.find_solution), and
-the score is not uploaded.
+(`regrade NAME --file FILE`). Until then the score is not uploaded. Files with different pieces do not compete.
 """
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
-import itertools
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,11 +17,14 @@ from pathlib import Path
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import HandedInFile, Platform
 from labgrade.submissions.export_names import plain_name
-from labgrade.submissions.find_solution import RESERVED, Source
-from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file, without_python_suffix
-from labgrade.submissions.submission_copy import can_hold_solution, choose_solution, copy_submission
+from labgrade.submissions.find_solution import RESERVED
+from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, without_python_suffix
+from labgrade.submissions.submission_copy import can_hold_solution, copy_submission
 from labrpc.harness.wording import listed, one_line, shown_path
+from labrun.catalog import pieces_from
 from labrun.catalog.record import Piece
+from labrun.solution.in_folder import TooMuchSource
+from labrun.solution.needed_files import imported_by
 
 
 @dataclass(frozen=True)
@@ -32,14 +33,14 @@ class Candidate:
 
     path: Path  # the file, or the folder of the download
     files: tuple[HandedInFile, ...]
-    digest: str  # equal for candidates that would get the same score
+    digest: str  # equal for candidates that would get the same score; it begins with the digest of the main file
     label: str  # for messages, and for `--file`
 
     @property
     def key(self) -> str:
         """Identify the candidate in a decision. The same solution under another name is a new attempt."""
         name = self.files[0].name if self.path == self.files[0].path else plain_name(self.path.name)
-        return f"{self.digest} {name.file}"
+        return f"{self.digest.partition('+')[0]} {name.file}"
 
     @property
     def newest(self) -> HandedInFile:
@@ -70,21 +71,28 @@ class Attempt:
         return None
 
 
-def last_attempt(files: Sequence[HandedInFile], piece: Piece, rejected: Collection[str] = ()) -> Attempt:
+def last_attempt(
+    files: Sequence[HandedInFile], piece: Piece, rejected: Collection[str] = (), by_old_rules: bool = False
+) -> Attempt:
     """Choose among the files of one submission. `rejected` are keys of candidates that a person has ruled out."""
     platform = files[-1].name.platform
     attempt = Attempt(platform, list(files))
     if platform.numbers_uploads:  # two downloads have the same file under the same number
         attempt.files = list({file.name.upload: file for file in files}.values())
     elif len({file.path.parent for file in files}) > 1:
-        newest = max(_contest(attempt, _downloads(files, piece), rejected), key=lambda download: download.newest.time)
+        downloads = _contest(attempt, _downloads(files, piece, by_old_rules), rejected)
+        newest = max(downloads, key=lambda download: download.newest.time)
         attempt.files = list(newest.files)
     uploads = [file for file in _uploads(attempt.files) if can_hold_solution(file.path)] if platform else []
     if len(uploads) > 1:
-        solutions = _solutions(uploads, piece)
-        left = _contest(attempt, solutions, rejected)
-        attempt.solutions = [one.files[0] for one in left]
-        if left_out := {one.path for one in solutions if one not in left}:
+        left_out: set[Path] = set()
+        for solutions in _solutions(uploads, piece, by_old_rules):
+            rivals = [one for one in solutions if one.path not in left_out]
+            left = _contest(attempt, rivals, rejected)
+            left_out |= {one.path for one in rivals if one not in left}
+            attempt.solutions += [one.files[0] for one in left]
+        attempt.solutions = [file for file in attempt.solutions if file.path not in left_out]
+        if left_out:
             attempt.files = [file for file in _uploads(attempt.files) if file.path not in left_out]
     return attempt
 
@@ -125,54 +133,39 @@ def _uploads(files: Sequence[HandedInFile]) -> list[HandedInFile]:
     return found
 
 
-def _downloads(files: Sequence[HandedInFile], piece: Piece) -> list[Candidate]:
+def _downloads(files: Sequence[HandedInFile], piece: Piece, by_old_rules: bool) -> list[Candidate]:
     found = []
     for folder in dict.fromkeys(file.path.parent for file in files):
         own = tuple(file for file in files if file.path.parent == folder)
         with scratch_folder() as scratch, contextlib.suppress(Refused):
-            copy = Copy(scratch, piece)
+            copy = Copy(scratch, piece, by_old_rules)
             copy_submission(own, copy)
         found.append(Candidate(folder, own, copy.digest(), shown_path(folder)))
     return found
 
 
-def _solutions(uploads: Sequence[HandedInFile], piece: Piece) -> list[Candidate]:
-    """The uploads that hold a solution of the student's own, except modules that another one of them imports."""
-    found: dict[Candidate, Collection[str]] = {}
-    for file in uploads:
+def _solutions(uploads: Sequence[HandedInFile], first: Piece, by_old_rules: bool) -> list[list[Candidate]]:
+    """For each piece, the uploads that hold the student's own work, except modules that another one imports."""
+    found: dict[Piece, list[Candidate]] = {piece: [] for piece in ([first] if by_old_rules else pieces_from(first))}
+    imported: set[str] = set()
+    for file in (file for file in uploads if not file.own_name.startswith("test_")):
         path, label = file.path, file.name.file
-        try:
-            code = _read_solution(file, piece)
-        except Refused:  # it may be the last attempt, so an older one must not be graded in its place
-            found[Candidate(path, (file,), f"unreadable {path.name}", label)] = ()
-            continue
-        source = Source.of(code, piece.usual_files[0], piece)
-        is_module = without_python_suffix(path.name) is not None and file.own_name not in piece.usual_files
-        has_entry = source.defines or (
-            piece.entry_points[0].name.encode() in code and (source.problem or not is_module)
-        )
-        if has_entry and not source.shipped and not file.own_name.startswith("test_"):
-            found[Candidate(path, (file,), hashlib.sha256(code).hexdigest(), label)] = source.imports
-    imported = set(itertools.chain(*found.values())) - RESERVED
-    return [one for one in found if without_python_suffix(one.files[0].own_name) not in imported]
-
-
-def _read_solution(upload: HandedInFile, piece: Piece) -> bytes:
-    """The code of a Python file, or of the solution in an archive or a folder; empty if these hold no solution.
-
-    Raises Refused if the upload cannot be read, or holds a solution that cannot be graded.
-    """
-    if without_python_suffix(upload.path.name) is not None:
-        with open_file(upload.path, one_line(upload.path.name)) as file:
-            return file.read(Copy.limits.source)
-    with scratch_folder() as scratch:
-        copy = Copy(scratch, piece)
-        layout = copy_submission([upload], copy)
-        try:
-            solution = scratch / choose_solution(copy, layout).solution
-        except Refused:
-            definition = f"def {piece.entry_points[0].name}".encode()
-            if any(definition in file.read_bytes() for file in scratch.rglob("*.py") if file.is_file()):
-                raise
-            return b""
-        return (solution / "__init__.py" if solution.is_dir() else solution).read_bytes()
+        with scratch_folder() as scratch:
+            copy = Copy(scratch, first, by_old_rules)
+            try:
+                copy_submission([HandedInFile(path, file.name._replace(file=file.own_name))], copy)
+                held = {piece: copy.folder.find(piece) for piece in found}
+            except (Refused, TooMuchSource):  # it may be the last attempt, so an older one must not be graded instead
+                found[first].append(Candidate(path, (file,), f"unreadable {path.name}", label))
+                continue
+            for piece in (piece for piece in found if held[piece].is_own):
+                main = held[piece].candidates[0]
+                digest = hashlib.sha256((copy.root / main).read_bytes()).hexdigest()
+                if not by_old_rules:
+                    digest += f"+{copy.folder.digest(piece, main)}"
+                found[piece].append(Candidate(path, (file,), digest, label))
+                imported |= {module.lstrip(".") for module in imported_by(copy.root / main) - RESERVED}
+    return [
+        [one for one in candidates if without_python_suffix(one.files[0].own_name) not in imported]
+        for candidates in found.values()
+    ]

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import errno
+import functools
 import hashlib
 import os
 import re
+import shutil
 import stat
 import unicodedata
 from dataclasses import dataclass
@@ -14,6 +16,7 @@ from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
 from labrun.catalog.record import Piece
+from labrun.solution.in_folder import Folder, parts_of_environment
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower
@@ -39,7 +42,7 @@ class Reader(Protocol):
 
 @dataclass(frozen=True)
 class Limits:
-    """How large a submission may be. Ignored files do not count, except for `entries`."""
+    """How large a submission may be. With environments and ignored files, an archive may be ten times as large."""
 
     size: int = 50 * MEGABYTE  # bytes, unpacked
     files: int = 5_000
@@ -54,13 +57,18 @@ class Copy:
 
     limits = Limits()
 
-    def __init__(self, root: Path, piece: Piece) -> None:
+    def __init__(self, root: Path, piece: Piece, by_old_rules: bool = False) -> None:
+        self.by_old_rules = by_old_rules  # see Submission.by_old_rules
         self.piece = piece  # that the submission should contain
         self.root = root  # the folder of the copy that `files` are relative to
         self.below = ""  # the folder below `root` that receives files now, with a slash at its end
         self.files: dict[str, bytes] = {}  # the digest of each file, by its path
         self.label = "the submission"  # what reasons call the file or folder that is being copied
         self.doubts: list[str] = []  # for a human to decide
+        self.unreadable: list[str] = []  # why archives beside other files could not be unpacked
+        self.only_file = ""  # its name in the copy, if the submission is one Python file
+        self.own_name = ""  # the student's name for this file
+        self.decompressed = 0  # bytes of all tars
         self._size = 0
         self._entries = 0
         self._notes: list[str] = []
@@ -69,6 +77,12 @@ class Copy:
     def advice(self) -> str:
         """The end of the reason why a submission is too large."""
         return f"hand in the {self.piece.name} alone"
+
+    @functools.cached_property
+    def folder(self) -> Folder:
+        """The finished copy, for the search of solutions."""
+        files = [self.only_file] if self.only_file else self.files
+        return Folder(self.root, files, self.limits.source, self.limits.sources)
 
     def digest(self) -> str:
         """A hash of all names and contents."""
@@ -106,6 +120,14 @@ class Copy:
         self._size += size
         self.files[name] = whole.digest()
 
+    def remove(self, name: str) -> None:
+        """Remove a file or a folder."""
+        self.files = {file: digest for file, digest in self.files.items() if not f"{file}/".startswith(f"{name}/")}
+        if (self.root / name).is_dir():
+            shutil.rmtree(self.root / name)
+        else:
+            (self.root / name).unlink(missing_ok=True)
+
     def name_python_files(self) -> None:
         """If there is no Python file, correct the names of files such as MINE.PY and mine.py.txt."""
         if any(name.endswith(".py") for name in self.files):
@@ -128,13 +150,14 @@ class Copy:
         folders = [(top, self.below)]
         while folders:
             folder, below = folders.pop()
+            of_environment = () if self.by_old_rules else parts_of_environment(folder)
             try:
                 with os.scandir(folder) as entries:
                     for entry in entries:
                         # `import zähler` needs a name in Unicode's composed form. macOS archives decompose names
                         name = below + unicodedata.normalize("NFC", entry.name)
                         self.count_entry(name.count("/") + 1)
-                        if is_ignored(entry.name):
+                        if is_ignored(entry.name) or entry.name in of_environment:
                             continue
                         if entry.is_dir(follow_symlinks=False):
                             make_folder(self.root / name)

@@ -13,6 +13,7 @@ from labgrade.platforms import platform_called
 from labgrade.platforms.common import Platform
 from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
+from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import DEFAULT_PIECE, Submission, Timing
 from labrun.catalog.own import own_piece
 
@@ -29,6 +30,7 @@ def as_fields(s: Submission) -> dict[str, Any]:
     if s.piece != DEFAULT_PIECE:
         (file,) = s.piece.files
         fields["own_piece"] = [file.reference, file.skeleton, *(entry.name for entry in s.piece.entry_points)]
+        fields["skeleton_code"] = s.piece.skeleton_code
     return {**fields, "decided": decisions.pop("late") is not None, **decisions}
 
 
@@ -41,7 +43,11 @@ def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> 
     facts["receipt"] = msgspec.convert(facts.get("receipt"), Receipt | None)
     facts["known_timing"] = msgspec.convert(facts.get("known_timing"), Timing | None)
     if "own_piece" in facts:
-        facts["piece"] = own_piece(*facts.pop("own_piece"))
+        facts["piece"] = dataclasses.replace(
+            own_piece(*facts.pop("own_piece")), skeleton_code=facts.pop("skeleton_code", "")
+        )
+    facts.setdefault("by_old_rules", True)
+    facts["work"] = msgspec.convert(facts.get("work", {}), dict[str, Work])
     s = Submission(path, files=files, platform=platform, **facts)
     if decided is None:  # earlier releases did not store it
         decided = s.late != s.export_name.late

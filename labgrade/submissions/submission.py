@@ -23,10 +23,11 @@ from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Pla
 from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
 from labgrade.submissions.export_names import ReadName, group_files, parse_name, plain_name, readings, result_names
+from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import packages_of
 from labgrade.submissions.last_attempt import Attempt, last_attempt
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
-from labgrade.submissions.submission_copy import choose_solution, copy_submission
+from labgrade.submissions.submission_copy import copy_submission
 from labrpc.harness.wording import one_line
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.record import Piece
@@ -61,10 +62,11 @@ class Submission:
     # Found in the copy
     solution: str = ""  # the value of the piece's option in the copy's folder: a path such as "random.py", or a module
     called: str = ""  # the same in the student's folder of the lab
-    how: str = ""  # the file that was chosen as the solution, and why
+    how: str = ""  # the same for people
+    work: Mapping[str, Work] = field(default_factory=dict)  # on each piece, by its key; empty with `by_old_rules`
     digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
-    outlines: tuple[str, ...] = field(default=(), repr=False)  # digests of syntax trees, to find similar submissions
+    outlines: tuple[str, ...] = field(default=(), repr=False)  # with `by_old_rules`, in place of Work.outlines
     packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
     notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
     doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
@@ -74,6 +76,7 @@ class Submission:
     log: str = field(default="", repr=False)  # the traceback of an unexpected error
 
     # Kept by the grades folder
+    by_old_rules: bool = False  # examined by release 1.2 or earlier: its copy has environments, and packed archives
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
     known_timing: Timing | None = None  # of these files, whatever later class lists say about later attempts
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
@@ -111,7 +114,13 @@ class Submission:
 
     @property
     def attempt(self) -> Attempt:
-        return last_attempt(self.handed_in, self.piece, self.decisions.rejected)
+        return last_attempt(self.handed_in, self.piece, self.decisions.rejected, self.by_old_rules)
+
+    def work_on(self, pieces: Iterable[Piece]) -> dict[Piece, Work]:
+        return {piece: self.work[piece.key] for piece in pieces if piece.key in self.work}
+
+    def outlines_of(self, pieces: Iterable[Piece]) -> list[str]:
+        return [*self.outlines, *(outline for work in self.work_on(pieces).values() for outline in work.outlines)]
 
     def read_name(self, text: str) -> ExportName:
         """Read a file's name as that of this student's export, or else as a plain name."""
@@ -133,6 +142,8 @@ class Submission:
     def has_same_files(self, other: Submission) -> bool:
         """Whether another submission has the same files and solution. Exports may change the names around them."""
         if self.only_file and self.only_file == other.only_file:
+            return True
+        if self.reason and other.reason and not (self.digest and other.digest):  # nothing tells them apart
             return True
         # The name of the copy's folder matters only if the solution is this folder: a package may import itself
         mine, others = (s.solution.partition("/")[2] or s.solution for s in (self, other))
@@ -176,11 +187,13 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
         try:
             attempt = s.attempt
             copy.doubts += attempt.doubts
-            is_punctual = s.late and any(not file.name.late for file in attempt.solutions)
-            s = replace(s, undecided=tuple(attempt.undecided), has_punctual_solution=is_punctual)
-            choice = choose_solution(copy, copy_submission(attempt.files, copy))
-            s = replace(s, **choice._asdict(), packages=packages_of(scratch))
-            s = replace(s, digest=copy.digest(), only_file=_digest_of_only_file(copy))
+            is_punctual = s.late and bool(attempt.solutions) and not any(f.name.late for f in attempt.solutions)
+            s = replace(s, undecided=tuple(dict.fromkeys(attempt.undecided)), has_punctual_solution=is_punctual)
+            copy_submission(attempt.files, copy)
+            work = find_work(copy, [name for name, digest in decisions.chosen if digest == copy.digest()])
+            s = replace(s, work=work, digest=copy.digest())
+            choice = describe_choice(copy, work[piece.key])
+            s = replace(s, **choice._asdict(), packages=packages_of(scratch), only_file=_digest_of_only_file(copy))
         except Refused as e:
             s = replace(s, reason=str(e))
         except Exception as e:
@@ -191,7 +204,7 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
             s = replace(
                 s, reason=f"{one_line(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
             )
-    return replace(s, notes=copy.notes(), doubts=tuple(copy.doubts))
+    return replace(s, notes=copy.notes(), doubts=(*copy.doubts, *copy.unreadable))
 
 
 def take(submission: Submission, destination: Path) -> None:
@@ -200,10 +213,34 @@ def take(submission: Submission, destination: Path) -> None:
     A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if
     the submission has changed since `look`.
     """
-    copy = Copy(destination, submission.piece)
+    copy = Copy(destination, submission.piece, submission.by_old_rules)
     copy_submission(submission.attempt.files, copy)
     if submission.digest not in ("", copy.digest()):
         raise Refused(f"{one_line(submission.path.name)} was changed while it was graded: grade it again")
+
+
+def is_unchanged(stored: Submission, files: Sequence[HandedInFile], scratch: Path) -> bool:
+    """Copy some files into an empty folder, and return whether they are the files of a stored submission."""
+    copy = Copy(scratch, stored.piece, stored.by_old_rules)
+    try:
+        copy_submission(last_attempt(files, stored.piece, stored.decisions.rejected, stored.by_old_rules).files, copy)
+    except Refused:
+        return False
+    return copy.digest() == stored.digest or _digest_of_only_file(copy) == stored.only_file != ""
+
+
+def with_old_choice(s: Submission, stored: Submission) -> Submission:
+    """Keep the solution that an earlier release has chosen, and so its score, if the files have not changed."""
+    if not stored.by_old_rules or stored.reason or stored.undecided:
+        return s
+    with scratch_folder() as scratch:
+        if not is_unchanged(stored, s.handed_in, scratch):
+            return s
+        packages = packages_of(scratch)
+    kept = ["by_old_rules", "work", "outlines"]
+    if not s.has_same_files(stored):
+        kept += ["solution", "called", "how", "digest", "only_file", "undecided", "reason"]
+    return replace(s, packages=packages, **{name: getattr(stored, name) for name in kept})
 
 
 def _digest_of_only_file(copy: Copy) -> str:

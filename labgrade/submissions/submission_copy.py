@@ -1,12 +1,10 @@
 """Copy the files of a submission into one folder, and unpack its archives.
 
-A submission is a Python file, a folder, or an archive: a zip or a tar (plain, gz, bz2 or xz). The archive can be the
-only file of a folder, as in Moodle's export, or of another archive. labgrade.submissions.safe_copy decides what a copy
-leaves out.
+A submission is a Python file, a folder, or an archive: a zip or a tar (plain, gz, bz2 or xz). Each archive in it that
+contains Python files is unpacked, too. labgrade.submissions.safe_copy decides what a copy leaves out.
 
 Moodle and Canvas may export several files for one student. If several of them can hold a solution, they are copied into
-one folder, under the names that the student gave them; a single one is treated as the whole submission. An
-archive beside a file with the solution's usual name is left out.
+one folder, under the names that the student gave them; a single one is treated as the whole submission.
 
 A copy keeps the names of its files, even `queue.py` and `random.py`. Therefore processes that run it must start
 with `python -P` and have the copy last on `sys.path`, so that it hides no module of Python or of the lab.
@@ -19,12 +17,12 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import IO, NamedTuple
+from typing import IO
 
-from labgrade.platforms.common import HandedInFile
-from labgrade.submissions.archives import kind_by_name, kind_of_archive, unpack
+from labgrade.platforms.common import ExportName, HandedInFile
+from labgrade.submissions.archives import kind_by_name, kind_of_archive, list_members, unpack
 from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
-from labgrade.submissions.find_solution import RESERVED, Choice, choose, choose_file
+from labgrade.submissions.find_solution import RESERVED
 from labgrade.submissions.safe_copy import (
     Copy,
     Refused,
@@ -36,23 +34,23 @@ from labgrade.submissions.safe_copy import (
 )
 from labrpc.harness.wording import one_line
 
-
-class Layout(NamedTuple):
-    """How the files of a submission lie in its copy. The default is one folder, as the student has packed it."""
-
-    single_file: str = ""  # the name in the copy, if the submission is one Python file
-    own_name: str = ""  # the student's name for this file
-    is_merged: bool = False  # whether the student has handed in the files one by one
+ARCHIVE = re.compile(r"\.(zip|tgz|tbz2|txz|tar(\.(gz|bz2|xz))?)\Z", re.IGNORECASE)
 
 
-def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> Layout:
+def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> None:
     """Copy the files of one submission, of which the newest is the last. Raises Refused."""
     parts = _parts(files, copy) if len(files) > 1 else {}
     if len(parts) > 1:
         _copy_parts(parts, copy)
-        copy.name_python_files()
-        return Layout(is_merged=True)
-    path, name = next(iter(parts.values()), files[-1])
+    else:
+        _copy_whole(*next(iter(parts.values()), files[-1]), copy)
+    if not copy.by_old_rules:
+        _unpack_others(copy)
+    copy.name_python_files()
+
+
+def _copy_whole(path: Path, name: ExportName, copy: Copy) -> None:
+    """Copy a submission that is one file or folder."""
     own = name.file or path.name
     file_to_open = _only_archive(path) if is_folder(path) else path
     if file_to_open is None:
@@ -65,20 +63,12 @@ def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> Layout:
         with open_file(file_to_open, one_line(own)) as file:
             kind = kind_of_archive(file, own)
             if not kind:
-                return Layout(_copy_python_file(file, own, copy), own)
+                _copy_python_file(file, own, copy)
+                return
             copy.label = f"the {kind} {one_line(own)}"
             _make_root(copy, without_suffix(own))
             unpack(copy, file, kind)
     _unpack_inner(copy)
-    copy.name_python_files()
-    return Layout()
-
-
-def choose_solution(copy: Copy, layout: Layout) -> Choice:
-    """Choose the solution among the files of a copy (labgrade.submissions.find_solution). Raises Refused."""
-    if layout.single_file:
-        return choose_file(copy, layout.single_file, layout.own_name)
-    return choose(copy, rivals=layout.is_merged)
 
 
 def can_hold_solution(path: Path) -> bool:
@@ -86,8 +76,8 @@ def can_hold_solution(path: Path) -> bool:
     return is_folder(path) or without_python_suffix(path.name) is not None or kind_by_name(path.name) != ""
 
 
-def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
-    """Copy a submission's only file, and return its name in the copy."""
+def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> None:
+    """Copy a submission's only file."""
     stem = without_python_suffix(own)
     if stem is None:
         usual = copy.piece.usual_files[0]
@@ -96,7 +86,7 @@ def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> str:
     name = f"{stem if is_safe else 'solution'}.py"
     copy.store(name, file)
     copy.files = {"": copy.files[name]}  # the digest does not depend on the name of a single file
-    return name
+    copy.only_file, copy.own_name = name, own
 
 
 def _make_root(copy: Copy, name: str) -> None:
@@ -130,10 +120,31 @@ def _unpack_inner(copy: Copy) -> None:
             kind = kind_of_archive(file, name)
             if not kind:
                 return
-            del copy.files[name]
-            os.unlink(copy.root / name)
+            copy.remove(name)
             copy.below = name[: name.rfind("/") + 1]
             unpack(copy, file, kind)
+
+
+def _unpack_others(copy: Copy) -> None:
+    """Replace each archive with Python files by a folder of its name. Other archives may be data, and stay."""
+    label, todo = copy.label, sorted(filter(ARCHIVE.search, copy.files))
+    for name in todo:  # the list grows meanwhile
+        folder = ARCHIVE.sub("", name)
+        while os.path.lexists(copy.root / folder):
+            folder += "_unpacked"
+        with open(copy.root / name, "rb") as file:
+            kind = kind_of_archive(file, name)
+            copy.label, copy.below = f"the {kind} {one_line(name)}", f"{folder}/"
+            try:
+                paths = list_members(copy, file, kind)
+                if any(path.endswith(".py") or ARCHIVE.search(path) for path in paths):
+                    unpack(copy, file, kind, paths)
+                    copy.remove(name)
+            except Refused as e:  # the solution may be in another file
+                copy.remove(folder)
+                copy.unreadable.append(str(e))
+        todo += sorted(inner for inner in copy.files if inner.startswith(copy.below) and ARCHIVE.search(inner))
+    copy.label = label
 
 
 def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]:
@@ -151,15 +162,8 @@ def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]
         elif own in parts:
             copy.doubts.append(f"{one_line(own)} was handed in twice: {one_line(name.file or path.name)} is graded")
         parts[own] = file
-    usual = copy.piece.usual_files[0]
-    if usual in parts:
-        plain = parts[usual].name
-        for own in [own for own, (path, _) in parts.items() if kind_by_name(path.name)]:
-            archive = parts.pop(own).name
-            if archive.upload > plain.upload:
-                copy.doubts.append(f"{usual} is graded, and not {one_line(archive.file)}, which came after it")
-            else:
-                copy.note(f"left out {one_line(archive.file)}: {usual} was handed in beside it")
+    if copy.by_old_rules and copy.piece.usual_files[0] in parts:
+        return {own: file for own, file in parts.items() if not kind_by_name(file.path.name)}
     return parts
 
 
@@ -182,5 +186,5 @@ def _copy_parts(parts: dict[str, HandedInFile], copy: Copy) -> None:
             try:
                 unpack(copy, file, kind)
             except Refused as e:  # the solution may be in another file
-                copy.doubts.append(str(e))
+                copy.unreadable.append(str(e))
             copy.label = whole

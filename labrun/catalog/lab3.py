@@ -14,11 +14,12 @@ SERVICE = Piece(
         EntryPoint("clerk", "MakeClerk", "servers", module="client", method="Append"),
     ),
     files=tuple(File(f"kvraft/{name}.py", f"kvraft/skeleton/{name}.py") for name in ("server", "client", "common")),
-    usual_files=("server.py", "kvraft/server.py"),
+    usual_files=("server.py", "kvraft/server.py", "mykv/server.py"),
     module="service",
     package="kvraft",
     aliases=("raft",),
     is_found_by_name=True,
+    released_digests=frozenset({"8d1f9c5fe9ebb630", "87c8074852bacaee", "867b80d074d96c4e", "54fb624926e92be1"}),
 )
 
 LAB = Lab(

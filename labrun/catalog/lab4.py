@@ -18,10 +18,11 @@ CONTROLLER = Piece(
         EntryPoint("controller clerk", "MakeClerk", "servers", module="client", noun="clerk", method="Query"),
     ),
     files=tuple(File(f"shardctrler/{name}.py", f"shardctrler/skeleton/{name}.py") for name in _MODULES),
-    usual_files=("shardctrler/server.py", "server.py"),
+    usual_files=("shardctrler/server.py", "server.py", "myctrler/server.py"),
     module="controller",
     package="shardctrler",
     aliases=("raft",),
+    released_digests=frozenset({"374652aef5e95a0c", "f813d09c90fc314f", "da368bb7a8cd8910", "2ec40eabe05318e7"}),
 )
 
 SHARDED_SERVICE = Piece(
@@ -37,10 +38,11 @@ SHARDED_SERVICE = Piece(
         EntryPoint("clerk", "MakeClerk", "ctrlers, make_end", module="client", method="Append"),
     ),
     files=tuple(File(f"shardkv/{name}.py", f"shardkv/skeleton/{name}.py") for name in _MODULES),
-    usual_files=("shardkv/server.py", "server.py"),
+    usual_files=("shardkv/server.py", "server.py", "myshardkv/server.py"),
     module="sharded_service",
     package="shardkv",
     aliases=("raft",),
+    released_digests=frozenset({"53f561bf7e2f82e5", "a61a6ce12f3ebf00", "c9ecbaa693aaa047", "5760904215e970d8"}),
 )
 
 CONTROLLER_LAB = Lab(
@@ -57,7 +59,7 @@ CONTROLLER_LAB = Lab(
     tools="labrun.labs.lab4.tools:ControllerTools",
     has_hunts=True,
     inspected_tests=("TestBasic",),
-    sign_of_tests=r"TestHunt4A|\.check_groups\(|(?s:\.makeClient\(.*\.(Join|Leave|Move|Query)\()",
+    sign_of_tests=r"TestHunt4A|\.check_groups\(|(?s:\A(?=.*\.makeClient\().*\.(Join|Leave|Move|Query)\()",
     yields_parts=True,
     sign_of_package="between the harness and a shard controller",
 )

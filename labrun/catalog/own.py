@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import re
-import tomllib
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
 import msgspec
 
 from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
 from labrun.home import TESTS
+from labrun.toml_text import parse_toml
 
 FILE_NAME = "lab.toml"
 OPTION = "--solution"
@@ -52,18 +54,20 @@ def own_lab_in(folder: Path) -> Lab | None:
         text = file.read_bytes().decode("utf-8-sig", "replace")
     except OSError:
         return None
-    return _parse(file, text) if re.search(r"^\s*\[\s*lab\s*[].]", text, re.MULTILINE) else None
+    return _parse(file, text) if re.search(r"^[ \t]*\[[ \t]*lab[ \t]*[].]", text, re.MULTILINE) else None
 
 
 @functools.cache
 def _parse(file: Path, text: str) -> Lab:
     try:
-        table = msgspec.convert(tomllib.loads(text)["lab"], _Table)
+        table = msgspec.convert(parse_toml(text).get("lab"), _Table)
         _check(table, file.parent)
-    except (tomllib.TOMLDecodeError, msgspec.ValidationError, LabError) as e:
+    except (ValueError, msgspec.ValidationError, LabError) as e:
         reason = str(e).replace("Object ", "[lab] ").replace("`$", "`lab").replace("field", "key")
         raise LabError(f"{file}: {reason}") from None
     piece = own_piece(table.solution, table.skeleton, table.server, table.client)
+    with contextlib.suppress(OSError):  # a handout has no skeleton
+        piece = replace(piece, skeleton_code=(file.parent / table.skeleton).read_text("utf-8-sig", "replace"))
     parts = tuple(Part(name, part.subject, part.tests) for name, part in table.parts.items())
     return Lab(name=table.name, home=file.parent, tests=file.parent, parts=parts, pieces=(piece,), pages=table.pages)
 

@@ -7,7 +7,7 @@ Records contain only data, because pytest reads them in every project of its env
 from __future__ import annotations
 
 import posixpath
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 
@@ -58,14 +58,15 @@ class Piece:
     help: str  # of the option
     entry_points: tuple[EntryPoint, ...]
     files: tuple[File, ...]  # the main file comes first
-    usual_files: tuple[str, ...]  # where the main file lies in a student's folder, in the order of preference
+    usual_files: tuple[str, ...]  # where the instructions put the main file, in the order of preference
     module: str = "solution"  # the name under which the main file is loaded
     setting: str = ""  # the ini setting that may stand for the option
     package: str = ""  # the lab's package that contains the reference
     aliases: tuple[str, ...] = ()  # the lab's packages through which the piece may import its own modules
     is_found_by_name: bool = False  # as released: only a folder of the package's name stands for the package, and of
     # the other pieces in its option's folder only a file with the first usual name counts
-    released_digests: frozenset[str] = frozenset()  # how the SHA-256 of the main file and its skeleton began
+    released_digests: frozenset[str] = frozenset()  # how the SHA-256 of the entry files and their skeletons began
+    skeleton_code: str = field(default="", compare=False, repr=False)  # only in an instructor's own lab
 
     @property
     def main_file(self) -> str:
@@ -108,8 +109,8 @@ class Lab:
     package: str = ""  # for students, with the harness and the reference solution
     harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
     harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
-    sign_of_tests: str = ""  # a regular expression for what only tests on this harness use
-    yields_parts: bool = False  # whether a course's tests without this sign keep the names of the parts for themselves
+    sign_of_tests: str = ""  # a regular expression for calls of this harness, in tests that do not import `package`
+    yields_parts: bool = False  # whether a course's tests on another harness keep the names of the parts for themselves
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
     tools: str = "labrun.trials.tools:Tools"  # "module:class" of the tools that know the lab's protocol

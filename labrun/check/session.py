@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.wording import joined, listed
-from labrun.catalog import LABS, lab_of_test
+from labrun.catalog import LABS
 from labrun.catalog.own import FILE_NAME, own_lab_around
 from labrun.catalog.record import Lab
 from labrun.check import results as saved_results
@@ -33,7 +33,8 @@ from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.items.inspection_summary import INSPECTION_TITLE
 from labrun.lab_files import HOME, MANIFEST
-from labrun.solution.locate import find
+from labrun.solution.lab_of_tests import lab_of_test
+from labrun.solution.needed_files import files_of_test
 from labrun.trials.tools import tools_of
 from labrun.version import lab_version
 
@@ -100,7 +101,9 @@ class CheckSession:
         config, s = self._config, get_settings(self._config)
         assert s.check is not None
         parts, files = _parts_of(items), self._files(items)
-        interruptions = Interruptions(files)  # before the files are read
+        interruptions = Interruptions(
+            {file for file in files if file.suffix in (".py", ".toml")}
+        )  # before the files are read
         self._addresses = {item.stash[TRIAL].test: item.stash[TRIAL].address for item in items}
         cache, key = getattr(config, "cache", None), self._cache_key()
         fresh = Results(self._version(files), s.seeds.first, addresses=self._addresses)
@@ -128,7 +131,7 @@ class CheckSession:
         """Return the files on which the results depend, apart from the lab's: the solution and the tests."""
         solutions = get_settings(self._config).solutions
         labs = {_lab_of(item) for item in items}
-        files = {file for lab in labs for solution in solutions.of(lab) for file in solution.likely_files()}
+        files = {file for lab in labs for solution in solutions.of(lab) for file in solution.files()}
         return files | _files_of_tests({item.path for item in items}, self._config.rootpath)
 
     def _version(self, files: Iterable[Path]) -> str:
@@ -216,13 +219,13 @@ def needed_parts(parts: Sequence[str], graded: Sequence[str]) -> Sequence[str]:
 
 
 def _files_of_tests(selected: set[Path], root: Path) -> set[Path]:
-    """Return the files of tests in the folders of the `selected` ones, with their settings and helper modules."""
+    """Return the files of tests in the folders of the `selected` ones, with their settings, helpers and data."""
     files = set(selected)
     for folder in {file.parent for file in selected}:
         files.update(file for pattern in FILES_OF_TESTS for file in folder.glob(pattern))
         files.update(file for above in folder.parents if above.is_relative_to(root) for file in above.glob(CONFTEST))
     programs = [file for file in files if file.suffix == ".py" and file.is_file()]
-    return files.union(*(find(str(file), file.parent).likely_files() for file in programs))
+    return files.union(*map(files_of_test, programs))
 
 
 def _parts_of(items: Sequence[pytest.Item]) -> list[Part]:

@@ -61,9 +61,13 @@ def _contains(folder: Path, piece: Piece, named: Piece) -> bool:
     if piece.is_one_file:
         usual_files = piece.usual_files[:1] if named.is_found_by_name else piece.usual_files
         return any((folder / name).is_file() for name in usual_files)
-    from labrun.solution.piece_folders import find_folders  # not in other projects, which import this module
+    from labrun.solution.in_folder import Folder, TooMuchSource  # not in other projects, which import this module
 
-    return any(not found.is_unknown for found in find_folders(piece, folder))
+    files = Folder.on_disk(folder)
+    try:
+        return any(piece in files.pieces_in(name) for name in files.find(piece).candidates)
+    except (TooMuchSource, OSError):
+        return True  # `find` reports it
 
 
 def is_chosen(config: pytest.Config, piece: Piece) -> bool:

@@ -11,13 +11,15 @@ from pathlib import Path
 import pytest
 
 from labrun import HOME, TESTS
-from labrun.catalog import DEFAULT_LAB, LABS, PARTS, PIECES, replaces_lab, uses_harness_of
+from labrun.catalog import DEFAULT_LAB, LABS, PARTS, PIECES
 from labrun.catalog.own import own_lab_around
 from labrun.catalog.record import Lab
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE
 from labrun.solution import package_names
+from labrun.solution.lab_of_tests import replaces_lab, uses_harness_of
+from labrun.solution.needed_files import imported_by
 
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
 _LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
@@ -76,7 +78,7 @@ def find_own_lab(config: pytest.Config) -> Lab | None:
 
 def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
     """Return the packages of its own project that a test file imports, and that have the names of later labs'."""
-    imported = set(re.findall(r"^\s*(?:from|import) (\w+)", _read(file), re.MULTILINE))
+    imported = {module.partition(".")[0] for module in imported_by(file)}
     names = [
         lab.package
         for lab in LABS

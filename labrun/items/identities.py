@@ -10,9 +10,10 @@ import msgspec
 import pytest
 
 from labrun import TESTS
-from labrun.catalog import PARTS, part_of_test
+from labrun.catalog import PARTS
 from labrun.command_line import pytest_internals
 from labrun.command_line.settings import FIXTURE
+from labrun.solution.lab_of_tests import part_of_test
 from labrun.trial_id import TrialId, choose_names
 
 TRIAL = pytest.StashKey[TrialId]()

@@ -23,19 +23,19 @@ import pytest
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrpc.harness.wording import cut, shown
-from labrun.catalog import lab_of_test
 from labrun.catalog.record import Piece
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
-from labrun.items import interrupted_trials
+from labrun.items import interrupted_trials, time_limit
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.trial_report import TrialReport
 from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
+from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import TrialId
 from labrun.trials.busy_machine import TooBusy
@@ -55,6 +55,7 @@ __tracebackhide__ = True
 
 MAX_OUTPUT = 20_000  # characters in each section of captured output
 MAX_WARNINGS = 10  # in a trial's record
+MAX_BUSY_RUNS = 3  # how often a trial runs again
 RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
 
 FAILURES = pytest.StashKey[Counter[Kind]]()  # how many failures of each kind this process has seen
@@ -77,6 +78,7 @@ class ItemRunner(ABC):
         self.uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
         self.polling: Polling | None = None  # of --inspect
         self.which_half = ""  # the result of --which-half
+        self.busy_runs = 0  # how often the test ran again, because the machine was too busy for a verdict
 
     @abstractmethod
     def run(self) -> None:
@@ -113,6 +115,7 @@ class ItemRunner(ABC):
             warning_kinds=tuple(self.recorded_warnings.values())[:MAX_WARNINGS],
             remarks=tuple(self.remarks[:MAX_WARNINGS]),
             findings=self.findings,
+            busy_runs=self.busy_runs,
         )
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
@@ -122,6 +125,8 @@ class ItemRunner(ABC):
             return
         error = call.excinfo.value if call.excinfo else None
         record = self.record(report, error)
+        if isinstance(error, TooBusy):  # no line is to blame
+            report.longrepr = record.message
         TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
 
     def report_ctrl_c(self, error: KeyboardInterrupt) -> None:
@@ -240,7 +245,8 @@ class LabTestRunner(ItemRunner):
     def run(self) -> None:
         try:
             with warnings.catch_warnings(record=True) as caught:
-                self._run_and_check()
+                while not self._run_and_check():
+                    caught.clear()
         except Exception as e:
             if _is_debugger_exit(e):
                 pytest.exit("Quitting debugger")
@@ -248,17 +254,22 @@ class LabTestRunner(ItemRunner):
         finally:
             self.caught_warnings = caught
             for w in caught:
-                if w.category.__name__ in RECORDED_WARNINGS:
+                # These cost no points: isolated servers never get the first, and a solution may undo the second.
+                if w.category.__name__ == "SwallowedExitWarning" or getattr(w.message, "kind", "") == "changed":
+                    self.remarks += {shown(str(w.message))}.difference(self.remarks)
+                elif w.category.__name__ in RECORDED_WARNINGS:
                     self.recorded_warnings[shown(f"{w.category.__name__}: {w.message}")] = w.category.__name__
-                elif w.category.__name__ == "SwallowedExitWarning":  # costs no points: isolated servers never get it
-                    self.remarks.append(shown(str(w.message)))
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
 
-    def _run_and_check(self) -> None:
-        """Run the test. If it passes, print which of the paper's rules were broken."""
+    def _run_and_check(self) -> bool:
+        """Run the test. If it passes, print which of the paper's rules were broken. Return False to run it again."""
+        may_repeat = self._may_repeat()
         try:
             self.execution.run(self._lab_test())
         except Exception as e:
+            if isinstance(e, TooBusy) and may_repeat:
+                self._prepare_repetition()
+                return False
             if not _is_debugger_exit(e):
                 self._inspect(e)
                 self._examine_failure(e)
@@ -273,6 +284,21 @@ class LabTestRunner(ItemRunner):
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
         self._inspect(None)
+        return True
+
+    def _may_repeat(self) -> bool:
+        """--check and the grader repeat trials themselves, and the servers that a fixture makes cannot start again."""
+        makes_servers = self.execution.trial is None and FIXTURE in pytest_internals.fixture_arguments(self.item)
+        is_job = self.item.config.getoption("lab_job", None)
+        return makes_servers and not is_job and self.busy_runs < MAX_BUSY_RUNS
+
+    def _prepare_repetition(self) -> None:
+        self.busy_runs += 1
+        self.print_line("  the machine was too busy to judge, so the test runs again")
+        if self.execution.trial:
+            self.settings.leaked += self.execution.trial.leaked
+        self.execution = self._make_execution(self.execution.solutions, self.settings, self.print_line)
+        time_limit.restart(self.item)
 
     def _inspect(self, error: Exception | None) -> None:
         """With --inspect, keep the findings of the lab's inspections. The terminal lists them at the end of the run."""

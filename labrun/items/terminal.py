@@ -250,13 +250,14 @@ class Terminal:
                 shown = changed_reports.enter_context(_one_report_of_each_mistake(reporter, s, self._selected))
                 self._format_reports(reporter, shown, screen)
             yield
-        if self.records and all(record.passed for record in self.records):
+        if self.records:
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
+        if self.records and all(record.passed for record in self.records):
             self._write_note(note_about_check(self.config))
-        if s and not s.check:
-            from labrun.items.unused_options import notes_for_unused_options  # not above: it imports labrpc
+        if s:
+            from labrun.items.run_notes import notes_on_run  # not above: it imports labrpc
 
-            self._write_note("\n".join(notes_for_unused_options(self.config, self._selected.selection.others)))
+            self._write_note("\n".join(notes_on_run(self.config, self._selected.selection)))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         if s and s.inspect and self.records:

@@ -25,14 +25,23 @@ GRACE = 60.0  # s for an interrupted test to end; its clean-up waits for Kill an
 _SIGNAL = getattr(signal, "SIGVTALRM", signal.SIGTERM)
 
 _RUNNING: pytest.StashKey[_Timer] = pytest.StashKey()
+_SETTINGS = pytest.StashKey[Any]()
 
 
 def start(item: pytest.Item, settings: Any) -> bool:
     """Start the timer for an item, given pytest-timeout's settings. Return False if that plugin must use its own."""
+    item.stash[_SETTINGS] = settings
     if settings.method != "thread" or threading.current_thread() is not threading.main_thread():
         return False
     item.stash[_RUNNING] = _Timer(item, settings)
     return True
+
+
+def restart(item: pytest.Item) -> None:
+    """Give an item its whole time again, with either method."""
+    if _SETTINGS in item.stash:
+        item.ihook.pytest_timeout_cancel_timer(item=item)
+        item.ihook.pytest_timeout_set_timer(item=item, settings=item.stash[_SETTINGS])
 
 
 def cancel(item: pytest.Item) -> None:

@@ -1,290 +1,266 @@
-"""Find a solution among the files of a folder, for pytest's options and for the grader. Nothing is executed.
+"""Find a student's work in a folder, for each piece of each lab. The grader and pytest's options use these rules.
 
-The solution is the first of these that offers its first entry point, in the innermost folder with all Python files:
+1. Environments, tests and the lab's own packages are set aside, at any depth.
+2. A candidate is a file that offers the piece's first entry point. Equal candidates count once.
+3. Unchanged skeletons and reference solutions count only if there is no other candidate.
+4. Of several candidates, the one that a handout's pyproject.toml names counts, or else the only one in a place that
+   the instructions name (Piece.usual_files). A barely changed file of the lab does not win in this way.
 
-1. the file or folder that the ini setting in a handout's pyproject.toml names
-2. `__init__.py`, unless it only imports from one of the usual files: the folder is a package
-3. the piece's usual files, in their order
-4. the only file anywhere that defines the entry point, or else the only one that mentions it; of several, the only one
-   with the usual name
-
-In the first three, a file that contains the entry point's name offers it, because it can be defined in many ways. The
-lab's own skeleton and reference solution, if the student has not changed them, count only if there is nothing else.
+If several candidates remain, a person must choose.
 """
 
 from __future__ import annotations
 
-import ast
 import contextlib
-import functools
 import hashlib
 import itertools
 import os
 import posixpath
-import symtable
-import sys
-import tomllib
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
-from pathlib import Path
-from typing import Any, NamedTuple, cast
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
-from labrpc.harness.stacks.source_files import no_syntax_warnings, parse
-from labrpc.harness.wording import shown
-from labrun.catalog import DEFAULT_LAB, LABS
+from labrun.catalog import LABS, PIECES
 from labrun.catalog.record import Piece
-from labrun.lab_files import HOME, MANIFEST, PACKAGES, STUDENT_PACKAGES
+from labrun.lab_files import HOME, LAB_MODULES, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, has_references, module_of
+from labrun.solution.needed_files import imported_by, with_modules
+from labrun.solution.parsed_file import ParsedFile, outline_of
+from labrun.toml_text import parse_toml
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""
 
 MEGABYTE = 1_000_000
 MAX_FILES = 20_000  # that `Folder.on_disk` lists
+BARELY_CHANGED = 0.8  # the share of a file's lines that the lab has given
 TOOL_FOLDERS = {"venv", "node_modules", "site-packages", "__pycache__", "__MACOSX"}  # and those that begin with a dot
+
+SIGNS_OF_ENVIRONMENT = frozenset({"pyvenv.cfg", "conda-meta"})
+PARTS_OF_ENVIRONMENT = SIGNS_OF_ENVIRONMENT.union(
+    ("bin", "include", "lib", "lib64", "share"), ("DLLs", "Include", "Lib", "Library", "Scripts")
+)
+"""The names that belong to an environment in a folder with one of its signs. `python -m venv .` shares its folder."""
+
+_HARNESS = {module.partition(".")[2] for module in LAB_MODULES if module.startswith(STUDENT_PACKAGES)} - {
+    module_of(file).partition(".")[2] for pair in SOLUTIONS.items() for file in pair
+}
 
 
 class TooMuchSource(Exception):
     """A folder has more Python than its limit allows to parse."""
 
 
-@dataclass(frozen=True)
-class Source:
-    """The properties of a Python file, found by parsing it."""
+class Found(NamedTuple):
+    """The main files of a piece's candidates, those in the usual places first."""
 
-    problem: str = ""  # "is not valid in Python ..."
-    tree: ast.Module | None = None
-    mentions: bool = False  # the name of the entry point occurs, or may come from `import *`
-    defines: bool = False  # the entry point, by def, class or assignment
-    imports: frozenset[str] = frozenset()  # modules, by absolute imports
-    shipped: bool = False  # the lab's skeleton or reference solution, apart from comments and docstrings
-
-    @classmethod
-    def of(cls, code: bytes, name: str, piece: Piece = DEFAULT_LAB.subject) -> Source:
-        if not code.strip():
-            is_package = posixpath.basename(name) == "__init__.py"
-            return cls(problem="" if is_package else f"is empty: hand in the file with your {piece.name}")
-        if problem := encoding_problem(code):
-            return cls(problem=problem)
-        try:
-            with no_syntax_warnings():
-                tree = parse(code)
-                symbols = symtable.symtable(cast(Any, code), "solution.py", "exec").get_symbols()  # it takes bytes, too
-        except SyntaxError as e:
-            line = f", line {e.lineno}" if e.lineno else ""
-            version = "{}.{}".format(*sys.version_info)
-            return cls(problem=f"is not valid in Python {version}{line}: {shown(str(e.msg), 100)}")
-        except (ValueError, RecursionError, MemoryError) as e:  # too many nested brackets
-            return cls(problem=f"cannot be read as Python: {shown(str(e), 100) or type(e).__name__}")
-        modules = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
-        modules |= {n.module for n in ast.walk(tree) if isinstance(n, ast.ImportFrom) and n.module and not n.level}
-        entry = piece.entry_points[0].name
-        defines = any(symbol.get_name() == entry and symbol.is_assigned() for symbol in symbols)
-        return cls(
-            tree=tree,
-            imports=frozenset(modules),
-            mentions=entry.encode() in code or b"import *" in code,
-            defines=defines,
-            shipped=defines and _is_shipped(code, tree, piece),
-        )
-
-    def only_forwards(self, files: Iterable[str]) -> bool:
-        """Whether the file imports from one of these files, and has no code besides imports and `__all__`."""
-        body = self.tree.body if self.tree else []
-        modules = {(node.module or "").rpartition(".")[2] for node in body if isinstance(node, ast.ImportFrom)}
-        code = [node for node in body if not isinstance(node, ast.Import | ast.ImportFrom) and not _is_docstring(node)]
-        forwards = any(Path(file).stem in modules for file in files)
-        return forwards and all(ast.unparse(node).startswith("__") for node in code)
-
-
-def encoding_problem(code: bytes) -> str:
-    """Say why Python refuses a file with NUL bytes, as the rest of a sentence about the file; "" if it has none."""
-    if b"\0" not in code:
-        return ""
-    if code.startswith((b"\xff\xfe", b"\xfe\xff")) or code[:4].count(0) == 2:
-        return "is saved as UTF-16: save it as UTF-8"
-    line = code.partition(b"\0")[0].count(b"\n") + 1
-    return f"has NUL bytes in line {line}, as a crash or a full disk leaves them: remove them, or restore the file"
-
-
-def _is_docstring(node: ast.AST) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
-
-
-def _is_shipped(code: bytes, tree: ast.Module, piece: Piece) -> bool:
-    digest = hashlib.sha256(code.replace(b"\r\n", b"\n")).hexdigest()
-    if digest[:16] in piece.released_digests:
-        return True
-    manifest = HOME / MANIFEST  # in a handout, whose solution is the student's, it has the digests of all files
-    return digest.encode() in manifest.read_bytes() if manifest.is_file() else _shape(tree) in _shipped_shapes(piece)
-
-
-def _shape(tree: ast.AST) -> tuple[object, ...]:
-    """The kinds of a file's nodes and its numbers. Comments, docstrings, names and texts do not change it."""
-    shape: list[object] = []
-    nodes = [tree]
-    for node in nodes:  # the list grows meanwhile
-        nodes += itertools.filterfalse(_is_docstring, ast.iter_child_nodes(node))
-        is_number = isinstance(node, ast.Constant) and not isinstance(node.value, str | bytes)
-        shape.append(cast(ast.Constant, node).value if is_number else type(node))
-    return tuple(shape)
-
-
-@functools.cache
-def _shipped_shapes(piece: Piece) -> set[tuple[object, ...]]:
-    main = piece.files[0]
-    files = [HOME / main.reference, HOME / main.skeleton] if piece.package else []  # only the project's labs ship any
-    return {_shape(parse(file.read_bytes())) for file in files if file.is_file()}
-
-
-class Candidates(NamedTuple):
-    """The files that may be the solution: none, one, or several among which the rules do not decide.
-
-    A single file may have a `problem`, which then is the reason why no solution was found.
-    """
-
-    files: list[str]
-    rule: str = ""  # why it was chosen: "settings", "name" or "search"
-    usual_name: str = ""  # which decides among several files
-
-    @property
-    def best(self) -> str | None:
-        """The only file, or the only one with the usual name; None if there is neither."""
-        files = self.files
-        if len(files) > 1:
-            files = [name for name in files if name.endswith(f"/{self.usual_name}")]
-        return files[0] if len(files) == 1 else None
+    candidates: Sequence[str] = ()
+    chosen: str = ""  # "" if the rules do not decide
+    usual: Sequence[str] = ()  # the candidates in a place that the settings or the instructions name
+    is_own: bool = False  # whether the candidates are certainly solutions of the piece, and differ from the lab's
 
 
 class Folder:
-    """The files below `root`, by their relative paths with slashes. Each is parsed when it is first needed."""
+    """The files below `root`, by their relative paths with slashes. Methods may raise TooMuchSource and OSError."""
 
     def __init__(
-        self,
-        root: Path,
-        files: Iterable[str],
-        max_file: int = MEGABYTE,
-        max_total: int = 2 * MEGABYTE,
-        piece: Piece = DEFAULT_LAB.subject,
+        self, root: Path, files: Iterable[str], max_file: int = MEGABYTE, max_total: int = 2 * MEGABYTE
     ) -> None:
         """`max_file` and `max_total` limit the bytes that are parsed."""
         self.root = root
-        self.piece = piece
-        self.python = sorted(name for name in files if name.endswith(".py"))
-        common = posixpath.commonpath([posixpath.dirname(name) for name in self.python] or [""])
-        self.top = f"{common}/" if common else ""  # the innermost folder that contains all Python files
-        self._is_handout = f"{self.top}labrpc/__init__.py" in self.python
+        self._all = {name for name in files if name.endswith(".py")}
+        self.python = sorted(name for name in self._all if not self._is_of_lab(name))
         self._max_file = max_file
         self._left = max_total
-        self._sources: dict[str, Source] = {}
+        self._parsed: dict[bytes, ParsedFile] = {}
 
     @classmethod
-    def on_disk(cls, root: Path, piece: Piece = DEFAULT_LAB.subject) -> Folder:
+    def on_disk(cls, root: Path) -> Folder:
         """The files in a student's folder, without those of tools."""
-        return cls(root, itertools.islice(_list_files(root), MAX_FILES), piece=piece)
+        return cls(root, itertools.islice(_list_files(root), MAX_FILES))
 
-    def source(self, name: str) -> Source:
-        """Parse a file. Raises TooMuchSource and OSError."""
-        if name not in self._sources:
-            file = self.root / name
-            size = file.stat().st_size
-            if size > self._max_file:
-                most = f"{self._max_file / MEGABYTE:g} MB"
-                return Source(problem=f"is larger than {most}, which no {self.piece.name} is: hand in the source")
-            self._left -= size
-            if self._left < 0:
+    def _is_of_lab(self, name: str) -> bool:
+        """Whether a file belongs to the harness, the tools or the tests in a copy of the lab or of one package."""
+        path = PurePosixPath(name)
+        for folder, part in zip(reversed(path.parents), path.with_suffix("").parts, strict=True):
+            if part in LAB and part not in STUDENT_PACKAGES and self._is_lab(folder):
+                return True
+            if part in _HARNESS and (folder.name in STUDENT_PACKAGES or self._has(folder, "api.py", "config.py")):
+                return True
+        return False
+
+    def _is_lab(self, folder: PurePosixPath) -> bool:
+        return self._has(folder, "labrpc/__init__.py")
+
+    def _has(self, folder: PurePosixPath, *names: str) -> bool:
+        return all(str(folder / name) in self._all for name in names)
+
+    def code(self, name: str) -> bytes:
+        with (self.root / name).open("rb") as file:
+            return file.read(self._max_file + 1).replace(b"\r\n", b"\n")
+
+    def parsed(self, name: str) -> ParsedFile:
+        if (self.root / name).stat().st_size > self._max_file:
+            return ParsedFile(f"is larger than {self._max_file / MEGABYTE:g} MB: hand in the source")
+        code = self.code(name)
+        if code not in self._parsed:
+            if len(code) > self._left:
                 raise TooMuchSource
-            self._sources[name] = Source.of(file.read_bytes(), name, self.piece)
-        return self._sources[name]
+            self._left -= len(code)
+            self._parsed[code] = ParsedFile.of(code)
+        return self._parsed[code]
 
-    def find_solution(self) -> Candidates:
-        """Apply the rules at the top of this module. Raises TooMuchSource and OSError."""
-        shipped = ""
-        for rule, names in (("settings", self._named_in_settings()), ("name", self._usual_files(self.top))):
-            for name in names:
-                source = self.source(name)
-                if source.shipped:
-                    shipped = shipped or name
-                elif source.mentions or (source.problem and not name.endswith("__init__.py")):
-                    return Candidates([name], rule)
-        if not shipped:
-            return self._search(self.python)
-        foreign = LAB - {self.piece.package} if self._is_handout else ()
-        of_lab = tuple(f"{self.top}{name}{end}" for name in foreign for end in ("/", ".py"))
-        own = [name for name in self.python if not name.startswith(of_lab) and not self.source(name).shipped]
-        has_own = any(self.source(name).defines and not _is_api(name) for name in own)
-        return self._search(own) if has_own else Candidates([shipped], "name")
+    def problem(self, piece: Piece, name: str) -> str:
+        """Say why a file cannot be run as a solution, as the rest of a sentence about it; "" if it can."""
+        is_empty = not self.code(name).strip() and not name.endswith("__init__.py")
+        return f"is empty: hand in the file with your {piece.name}" if is_empty else self.parsed(name).problem
 
-    def other_solutions(self, chosen: str) -> list[str]:
-        """The student's other files that define the entry point, at the top or beside the chosen one, unused by it."""
-        source, others = self.source(chosen), []
-        imported = {part for node in ast.walk(source.tree or ast.Pass()) for part in _imported_names(node)}
-        folders = {posixpath.dirname(chosen), posixpath.dirname(self.top)}
-        with contextlib.suppress(TooMuchSource):
-            for name in self.python:
-                folder, file = posixpath.split(name)
-                if name == chosen or folder not in folders or file.removesuffix(".py") in imported:
-                    continue
-                if self.source(name).defines and not self.source(name).shipped:
-                    others.append(name)
-        return others
+    def modules(self, piece: Piece, name: str) -> list[str]:
+        """Return a candidate's main file, and the student's other modules that it needs."""
+        file, own = self.root / name, {self.root / other for other in self.python}
+        programs = [self.root / entry for entry in _entry_files(piece, name)]
+        folders = [folder for folder in file.parents[:2] if folder.is_relative_to(self.root)]
+        found = with_modules(programs, folders, own.__contains__, (*piece.aliases, piece.package))
+        return [module.relative_to(self.root).as_posix() for module in found]
 
-    def _usual_files(self, folder: str) -> list[str]:
-        """The files of rules 2 and 3 that exist in a folder, which is "" or ends in a slash."""
-        package = f"{folder}__init__.py"
-        usual = [f"{folder}{name}" for name in self.piece.usual_files if f"{folder}{name}" in self.python]
-        if package in self.python:
-            usual.insert(len(usual) if self.source(package).only_forwards(self.piece.usual_files) else 0, package)
-        return usual
+    def digest(self, piece: Piece, name: str) -> str:
+        """Return a text that is equal for candidates with the same code."""
+        return " ".join(hashlib.sha256(self.code(module)).hexdigest() for module in self.modules(piece, name))
 
-    def _named_in_settings(self) -> Iterator[str]:
-        """The files that the ini setting of a handout may mean: a file, a folder, or a dotted module."""
-        if not self._is_handout:
-            return
-        try:
-            settings = tomllib.loads((self.root / self.top / "pyproject.toml").read_text("utf-8"))
-            what = posixpath.normpath(settings["tool"]["pytest"]["ini_options"][self.piece.setting])
-        except (OSError, ValueError, LookupError, TypeError, RecursionError):
-            return
-        for path in dict.fromkeys((self.top + what, self.top + what.replace(".", "/"))):
-            if path in self.python:
-                yield path
-            yield from self._usual_files(f"{path}/")
-            inside = [name for name in self.python if name.startswith(f"{path}/") or name == f"{path}.py"]
-            if best := self._search(inside).best:
-                yield best
+    def find(self, piece: Piece) -> Found:
+        """Apply the rules at the top of this module."""
+        top = _common_folder(self._all)
+        names = [name for name in self.python if not re.search(r"(^|/)(tests/|test_[^/]*$)", name.removeprefix(top))]
+        search = self._files_with_entry if piece.is_one_file else self._folders_with_entry
+        certain, doubtful = search(piece, names or self.python)
+        own = [name for name in certain if not self.is_unchanged(piece, name)]
+        everything = [*certain, *doubtful]
+        base = _common_folder(everything)
+        places = [base + name for name in ("__init__.py", *piece.usual_files)]
+        if named := self._named_in_settings(piece, own, base):
+            return Found(named, named[0], named, is_own=True)
+        in_order = sorted(own or everything, key=lambda name: ([*places, name].index(name), name.count("/"), name))
+        distinct: dict[str, str] = {}
+        for name in in_order:
+            distinct.setdefault(self.digest(piece, name), name)
+        candidates = list(distinct.values())
+        usual = [name for name in candidates if name in places]
+        if usual:  # its modules are no rivals
+            modules = self.modules(piece, usual[0])[1:]
+            candidates = [name for name in candidates if name not in modules]
+            usual = [name for name in usual if name not in modules]
+        is_decided = len(candidates) == 1 or (bool(own) and len(usual) == 1 and self._outranks(piece, *candidates))
+        return Found(candidates, candidates[0] if is_decided else "", usual, bool(own))
 
-    def _search(self, names: list[str]) -> Candidates:
-        """Look for the entry point in these files. Without it, return the first file that cannot be parsed."""
-        names = [name for name in names if not _is_api(name)]
-        offering = [name for name in names if self.source(name).defines]
-        later_apis = {f"{lab.package}.api" for lab in LABS if self.piece in lab.pieces[:-1]}  # pass calls on to it
-        mentioning = (name for name in names if self.source(name).mentions)
-        offering = offering or [name for name in mentioning if later_apis.isdisjoint(self.source(name).imports)]
-        offering = offering or [name for name in names if self.source(name).problem][:1]
-        return Candidates(offering, "search", self.piece.usual_files[0])
+    def _outranks(self, piece: Piece, usual: str, *others: str) -> bool:
+        """Whether the instructions prefer the only candidate in a usual place to the others."""
+        in_lab = [name for name in (usual, *others) if any(map(self._is_lab, PurePosixPath(name).parents))]
+        if in_lab and usual not in in_lab:  # the student's handout lies beside it, and the instructions mean that
+            return False
+        given = {line.strip() for code in _given_code(piece) for line in code.splitlines()}
+        lines = {line.strip() for name in self.modules(piece, usual) for line in self.code(name).splitlines()}
+        return len(lines & given) < BARELY_CHANGED * len(lines)
 
+    def is_unchanged(self, piece: Piece, name: str) -> bool:
+        """Whether a candidate is a skeleton or a reference solution, apart from comments, names and texts."""
+        return all(
+            hashlib.sha256(self.code(file)).hexdigest()[:16] in piece.released_digests
+            or self.parsed(file).outline in map(outline_of, _given_code(piece))
+            for file in _entry_files(piece, name)
+        )
 
-def _is_api(name: str) -> bool:
-    """Whether a path is that of a lab's api.py, which may have a function that only passes a call on to a solution."""
-    return f"/{name}".endswith(tuple(f"/{package}/api.py" for package in STUDENT_PACKAGES))
+    def mentions_entry(self, piece: Piece, name: str) -> bool:
+        """Whether a file has the name of the first entry point, which it may define in many ways, or `import *`."""
+        code = self.code(name).replace(b"\0", b"")  # also in UTF-16
+        return re.search(rf"\b{piece.entry_points[0].name}\b|import \*".encode(), code) is not None
 
+    def _files_with_entry(self, piece: Piece, names: Sequence[str]) -> tuple[list[str], list[str]]:
+        """Return the candidates for a piece of one file: the certain ones, or else the doubtful ones."""
+        entry, usual_names = piece.entry_points[0].name, set(map(posixpath.basename, piece.usual_files))
+        mentioning = [name for name in names if self.mentions_entry(piece, name)]
+        usual = [name for name in names if posixpath.basename(name) in usual_names]
+        certain = {name for name in mentioning if entry in self.parsed(name).defined or self.problem(piece, name)}
+        certain |= {name for name in usual if name in mentioning or self.problem(piece, name)}
+        for package in (name for name in mentioning if posixpath.basename(name) == "__init__.py"):
+            modules = self.modules(piece, package)[1:]
+            if package in certain or certain.intersection(modules).difference(usual):
+                certain = certain.difference(modules) | {package}
+        if certain:
+            return sorted(certain), []
+        later_apis = {f"{lab.package}.api" for lab in LABS if piece in lab.pieces[:-1]}  # they pass calls on to it
+        return [], [name for name in mentioning if later_apis.isdisjoint(imported_by(self.root / name))]
 
-def _imported_names(node: ast.AST) -> list[str]:
-    """All parts of the dotted names in an import statement; empty for other nodes."""
-    if not isinstance(node, ast.Import | ast.ImportFrom):
+    def _folders_with_entry(self, piece: Piece, names: Sequence[str]) -> tuple[list[str], list[str]]:
+        """Return the main files of the folders that hold a piece of several files, and of those that may hold it."""
+        main = [name for name in names if posixpath.basename(name) == piece.entry_files[0]]
+        held = {name: self.pieces_in(name) for name in main if self._all.issuperset(_entry_files(piece, name))}
+        return [name for name in held if piece in held[name]], [name for name in held if not held[name]]
+
+    def pieces_in(self, name: str) -> list[Piece]:
+        """Return the pieces of several files whose main file this is; empty if nothing tells.
+
+        These pieces give their files, and even their entry points, the same names, and students swap folders. So the
+        entry point's parameters decide, or else the last lab whose `api` the file imports, or else the folder's name.
+        """
+        entries = {piece: piece.entry_points[0] for piece in PIECES if not piece.is_one_file}
+        file, parsed = self.root / name, self.parsed(name)
+        return (
+            [piece for piece, e in entries.items() if parsed.has_function(e.name, e.parameters.count(",") + 1)]
+            or [piece for piece in entries if f"{piece.package}.api" in imported_by(file)][-1:]
+            or [piece for piece in entries if file.parent.name == piece.package]
+        )
+
+    def _named_in_settings(self, piece: Piece, candidates: Sequence[str], base: str) -> list[str]:
+        """Return the one candidate that the ini setting of a handout around `base` means, or no candidate."""
+        for lab in filter(self._is_lab, PurePosixPath(base, "*").parents):
+            with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
+                settings = parse_toml(self.code(str(lab / "pyproject.toml")).decode())
+                what = posixpath.normpath(settings["tool"]["pytest"]["ini_options"][piece.setting])
+                path, module = lab / what, lab / what.replace(".", "/")
+                prefixes = f"{path}/", f"{module}/", f"{module}.py/"
+                inside = [name for name in candidates if f"{name}/".startswith(prefixes)]
+                named = [name for name in inside if name == str(path / piece.usual_files[0])] or inside
+                if len(named) == 1:
+                    return named
         return []
-    return ".".join([getattr(node, "module", None) or "", *(alias.name for alias in node.names)]).split(".")
+
+
+def _entry_files(piece: Piece, main: str) -> list[str]:
+    return [main, *(posixpath.join(posixpath.dirname(main), name) for name in piece.entry_files[1:])]
+
+
+def _given_code(piece: Piece) -> list[bytes]:
+    """The code of a piece's skeleton, and of its reference solution if students may have it."""
+    if not piece.package:
+        return [piece.skeleton_code.encode()] if piece.skeleton_code else []
+    names = [file.skeleton for file in piece.files]
+    if has_references():
+        names += [file.reference for file in piece.files]
+    return [(HOME / name).read_bytes() for name in names if (HOME / name).is_file()]
+
+
+def _common_folder(names: Iterable[str]) -> str:
+    """The innermost folder that contains all of these files: empty, or with a slash at its end."""
+    common = posixpath.commonpath([posixpath.dirname(name) for name in names] or [""])
+    return f"{common}/" if common else ""
+
+
+def parts_of_environment(folder: Path) -> frozenset[str]:
+    """Return the names in a folder that belong to a Python environment."""
+    is_environment = any(os.path.lexists(folder / sign) for sign in SIGNS_OF_ENVIRONMENT)
+    return PARTS_OF_ENVIRONMENT if is_environment else frozenset()
 
 
 def _list_files(root: Path) -> Iterator[str]:
     """The relative paths of the files below `root`, those of upper folders first."""
     folders = [""]
     for folder in folders:  # the list grows meanwhile
+        ignored = TOOL_FOLDERS | parts_of_environment(root / folder)
         with contextlib.suppress(OSError), os.scandir(root / folder) as entries:
             for entry in entries:
-                if entry.name.startswith(".") or entry.name in TOOL_FOLDERS:
+                if entry.name.startswith(".") or entry.name in ignored:
                     continue
                 if entry.is_file():
                     yield folder + entry.name
-                elif not (entry.is_symlink() and folder) and not os.path.exists(f"{entry.path}/pyvenv.cfg"):
+                elif not (entry.is_symlink() and folder):
                     folders.append(f"{folder}{entry.name}/")

@@ -25,7 +25,8 @@ from labrun.lab_files import LAB_MODULES
 from labrun.solution import package_names
 from labrun.solution.imports import aliases, any_normalization
 from labrun.solution.libraries import own_libraries
-from labrun.solution.locate import Solution, SolutionError, imported_by
+from labrun.solution.locate import Solution, SolutionError
+from labrun.solution.needed_files import imported_by
 
 __tracebackhide__ = True
 
@@ -54,7 +55,7 @@ def _own_packages(solution: Solution) -> list[str]:
     own = [name for name in package_names.own_packages(solution.folders) if name != solution.piece.package]
     if not own:
         return []
-    imported = {name.partition(".")[0] for file in solution.likely_files() for name in imported_by(file)}
+    imported = {name.partition(".")[0] for file in solution.modules() for name in imported_by(file)}
     return [name for name in own if name in imported]
 
 
@@ -135,9 +136,9 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
 
 def _find_nul_bytes(solution: Solution) -> str:
     """Describe the first file with NUL bytes that the solution imports; Python's error does not name it."""
-    from labrun.solution.in_folder import encoding_problem  # a process for one server does without
+    from labrun.solution.parsed_file import encoding_problem  # a process for one server does without
 
-    for file in filter(Path.is_file, (solution.file, *solution.likely_files())):
+    for file in filter(Path.is_file, (solution.file, *solution.modules())):
         if problem := encoding_problem(file.read_bytes()):
             return f"{file.name} {problem}"
     return ""
@@ -166,7 +167,7 @@ def check_imports(solution: Solution) -> None:
     if not unused:
         return
     unused -= set(package_names.own_packages(solution.folders))
-    for file in solution.likely_files():
+    for file in solution.modules():
         modules = {".".join(name.split(".")[:2]) for name in imported_by(file) if "." in name}
         if foreign := sorted(module for module in modules - LAB_MODULES if module.partition(".")[0] in unused):
             raise SolutionError(

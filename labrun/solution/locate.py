@@ -1,13 +1,11 @@
 """Find the solution that an option such as `--raft WHAT` names.
 
-For a piece of one file, WHAT is one of these:
+WHAT is one of these:
 
-- a Python file;
-- a folder, in which the grader's rules find the file (labrun.solution.in_folder);
-- a dotted module name, found where `import` would find it.
-
-For a piece of several files, WHAT is a folder that has them under their usual names, also in a folder below it
-(labrun.solution.piece_folders), or a file with all entry points.
+- a Python file; for a piece of several files, the main one, or one with all entry points;
+- a folder, in which the grader's rules find the file (labrun.solution.in_folder). Where the grader would ask, the
+  first of the piece's usual files counts;
+- for a piece of one file, a dotted module name, found where `import` would find it.
 
 `find` looks at files only, and raises SolutionError.
 """
@@ -17,7 +15,6 @@ from __future__ import annotations
 import difflib
 import functools
 import os
-import re
 import sys
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,10 +22,9 @@ from pathlib import Path
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.record import Piece
 from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
+from labrun.solution.needed_files import imported_by, with_data, with_modules
 
 __tracebackhide__ = True
-
-MAX_NAMES = 1000  # of imported modules that `likely_files` looks for: a submission may import any number
 
 
 class SolutionError(Exception):
@@ -86,38 +82,15 @@ class Solution:
         has_usual_name = self.file.name == Path(self.piece.main_file).name
         return [self.file, *(file for file in beside if has_usual_name and file.is_file())]
 
-    def likely_files(self) -> list[Path]:
-        """The files that are probably executed when the solution is loaded."""
-        if self.package:
-            return sorted(self.root.rglob("*.py"))
-        found, seen = self.entry_files(), set(self.piece.aliases)  # the lab's package is no module of the solution
-        for file in found:  # the list grows meanwhile
-            names = sorted(imported_by(file) - seen)[: MAX_NAMES - len(seen)]
-            seen.update(names)
-            for name in names:
-                found += [f for f in self._files_of(name) if f not in found and self.owns(str(f))]
-        return found
+    def modules(self) -> list[Path]:
+        """The Python files that it needs, including a reference solution on which it builds."""
+        programs = [self.file, *sorted(self.root.rglob("*.py"))] if self.package else self.entry_files()
+        aliases = (*self.piece.aliases, self.piece.package)
+        return with_modules(programs, self.folders, lambda file: self.owns(str(file)), aliases)
 
-    def _files_of(self, name: str) -> list[Path]:
-        """The files of a module or package that the solution imports."""
-        if name in BASES:
-            return [BASES[name]]
-        steps = name.lstrip(".").split(".")
-        if len(steps) > 1 and steps[0] in self.piece.aliases:
-            del steps[0]
-        places = [self.file.parent.joinpath(*steps)]
-        if not name.startswith("."):
-            places += [folder.joinpath(*name.split(".")) for folder in self.folders]
-        files: list[Path] = []
-        for place in dict.fromkeys(places):
-            package = place / "__init__.py"
-            if self.file.is_relative_to(place):
-                files.append(package)  # and not all files beside the solution
-            elif place.is_dir() and (package.is_file() or not place.with_suffix(".py").is_file()):
-                files += sorted(place.glob("*.py"))
-            else:
-                files.append(place.with_suffix(".py"))
-        return [file for file in files if file.is_file()]
+    def files(self) -> list[Path]:
+        """Its modules, and the data files that they name."""
+        return with_data(self.modules(), self.folders[-1])
 
     def owns(self, path: str) -> bool:
         """Whether a file belongs to the solution, or is a reference solution on which it may be based."""
@@ -164,36 +137,14 @@ def _imports_from(file: Path, folder: Path) -> bool:
     return any((folder / name).is_dir() or (folder / f"{name}.py").is_file() for name in names)
 
 
-# "from a.b import c as d, e": the module and the rest, which parentheses or backslashes may continue on other lines
-_IMPORT = re.compile(r"^[ \t]*(?:from[ \t]*([\w.]+)[ \t]+)?import\b[ \t]*(\([^)]*|(?:\\\r?\n|[^\n#])*)", re.MULTILINE)
-_IMPORTED_NAME = re.compile(r"(\w[\w.]*)(?:[ \t]+as[ \t]+\w+)?")
-
-
-def imported_by(file: Path) -> set[str]:
-    """The modules that a file may import, such as "mine.messages" or ".messages", without those of Python."""
-    try:
-        source = file.read_text("utf-8", "replace")
-    except OSError:
-        return set()
-    found = set()
-    for module, names in _IMPORT.findall(source):
-        package = module if not module or module.endswith(".") else f"{module}."
-        found |= {module, *(f"{package}{name}" for name in _IMPORTED_NAME.findall(names))}
-    return {
-        name
-        for name in found
-        if name.strip(".") and len(name.encode()) < 200 and name.partition(".")[0] not in sys.stdlib_module_names
-    }
-
-
 def find(what: str, base: Path, piece: Piece = DEFAULT_LAB.subject) -> Solution:
     """Find the solution `what`: a path relative to `base`, or a dotted module. Raises SolutionError."""
     path = Path(os.path.abspath(base / Path(what).expanduser()))
     try:
-        if not piece.is_one_file:
-            file = _find_usual_file(path, piece)
-        elif path.is_dir():
-            file = path / _find_in_folder(path, piece)
+        if not piece.is_one_file and path == HOME / piece.package and (HOME / piece.main_file).is_file():
+            file = HOME / piece.main_file
+        elif path.is_dir() or not piece.is_one_file:
+            file = _search(path, piece)
         elif not path.is_file() and path.suffix != ".py" and all(part.isidentifier() for part in what.split(".")):
             return _find_module(what, base, piece)
         else:
@@ -215,42 +166,36 @@ def _check_file(path: Path) -> Path:
     return path
 
 
-def _find_usual_file(path: Path, piece: Piece) -> Path:
-    """The main file of a piece with several files. `path` is this file, its folder, or a folder above."""
-    if path == HOME / piece.package and (HOME / piece.main_file).is_file():
-        return HOME / piece.main_file
-    from labrun.solution.piece_folders import find_folders, pieces_in  # the usual run does without
+def _search(path: Path, piece: Piece) -> Path:
+    """The main file of a piece in the folder `path`. For a piece of several files, `path` may also be this file."""
+    from labrun.solution.in_folder import Folder, TooMuchSource  # the usual run does without
 
-    usual = [path / name for name in ("", *piece.usual_files)]
-    held = {file: pieces_in(file) or [piece] for file in usual if file.suffix == ".py" and file.is_file()}
-    if fitting := [file for file, pieces in held.items() if piece in pieces]:
-        return fitting[0]
-    if found := find_folders(piece, path):
-        return found[0].folder / piece.entry_files[0]
-    if held:
-        file, (other, *_) = next(iter(held.items()))
-        raise SolutionError(f"{file} belongs to a {other.name}, not to a {piece.name}: name it with {other.option}")
-    raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.entry_files[0]}")
-
-
-def _find_in_folder(path: Path, piece: Piece) -> str:
-    """The main file of a piece, relative to the folder `path`."""
-    from labrun.solution.in_folder import Folder, TooMuchSource  # a process for one server does without
-
-    folder, entry = Folder.on_disk(path, piece), piece.entry_points[0].name
+    folder = Folder(path.parent, [path.name]) if path.is_file() else Folder.on_disk(path)
+    names = [path.name] if path.is_file() else piece.usual_files
+    usual, entry = [name for name in names if name in folder.python], piece.entry_points[0].name
     try:
-        found = folder.find_solution()
+        held = {} if piece.is_one_file else {name: folder.pieces_in(name) or [piece] for name in usual}
+        fitting = [name for name in usual if piece in held.get(name, [piece])]
+        if held and fitting and "/" not in fitting[0]:  # the user has named its own folder
+            return folder.root / fitting[0]
+        found = folder.find(piece)
     except (TooMuchSource, OSError) as e:
         problem = str(e) or f"the folder {path} holds too much Python to look for {entry} in"
         raise SolutionError(f"{problem}; name the file of your {piece.name}") from None
-    if found.best:
-        return found.best
-    if found.files:
-        raise SolutionError(f"several files offer {entry}; name one of {', '.join(found.files[:10])}")
-    for name in (*piece.usual_files, "__init__.py"):
-        if name in folder.python:
-            return name  # loading it tells what it defines instead
-    raise SolutionError(f"the folder {path} holds no Python file that offers {entry}")
+    if found.chosen or found.usual:
+        return path / (found.chosen or found.usual[0])
+    if found.candidates:
+        raise SolutionError(f"several files offer {entry}; name one of {', '.join(found.candidates[:10])}")
+    if piece.is_one_file and "__init__.py" in folder.python:
+        fitting.append("__init__.py")
+    if fitting:
+        return path / fitting[0]  # loading it tells what it defines
+    if held:
+        file, other = folder.root / usual[0], held[usual[0]][0]
+        raise SolutionError(f"{file} belongs to a {other.name}, not to a {piece.name}: name it with {other.option}")
+    if piece.is_one_file:
+        raise SolutionError(f"the folder {path} holds no Python file that offers {entry}")
+    raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.entry_files[0]}")
 
 
 def _find_module(what: str, base: Path, piece: Piece) -> Solution:

@@ -38,7 +38,7 @@ class _Shared(NamedTuple):
 def shared(solution: Solution, *, only_used: bool = False) -> list[str]:
     """Lines such as "raft.py:7: the global votes, changed in Raft.RequestVote (line 80)", at most five."""
     found: list[str] = []
-    for file in solution.likely_files():
+    for file in solution.modules():
         module = read_source(str(file)).tree
         variables = [v for v in sorted(_in_module(module).values()) if v.is_used or not only_used]
         found += [f"{shown(file.name)}:{v.line}: {v.description}" for v in variables]

@@ -125,7 +125,7 @@ class TrialRun(ABC):
     def _files_of(self, solution: Solution, loaded: Container[str]) -> list[Path]:
         """Return a solution's files, and those of its piece's reference solution on which it builds."""
         references = (self.lab.home / file.reference for file in solution.piece.files)
-        files = [*solution.likely_files()[:MAX_FILES], *(file for file in references if str(file) in loaded)]
+        files = [*solution.modules()[:MAX_FILES], *(file for file in references if str(file) in loaded)]
         return list(dict.fromkeys(files))
 
     def run(self, test: LabTest | None = None) -> None:

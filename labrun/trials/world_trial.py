@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import os
 import re
 import warnings
@@ -56,7 +55,8 @@ class WorldTrial(TrialRun):
             class_name, attributes = test.instance
             owner = attrgetter(class_name)(owner)()
             vars(owner).update(attributes)
-        return functools.partial(getattr(owner, self.test), **test.fixtures)
+        function = getattr(owner, self.test)
+        return lambda make_config: function(make_config=make_config, **test.fixtures)
 
     def record_journal(self, test: LabTest, failure: Exception) -> None:
         if self.virtual:

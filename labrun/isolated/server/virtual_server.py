@@ -262,7 +262,7 @@ class _Worlds:
         """Compile a solution's files until a processor time. The search for locked calls also needs their syntax."""
         with warnings.catch_warnings(), importable(solution):
             warnings.simplefilter("error")  # a file with warnings is compiled by the server process, which reports them
-            for file in filter(solution.contains, solution.likely_files()):  # a sandbox may hide the reference
+            for file in filter(solution.contains, solution.modules()):  # a sandbox may hide the reference
                 with contextlib.suppress(Exception):  # the server process reports it
                     if file.stat().st_size < MAX_FILE and process_time() < end:
                         self._world.compile(file)

@@ -2,22 +2,27 @@
 
 Most of a short run of pytest goes into starting Python and importing modules. A forked process skips both, and still has
 its own threads, signals, output and exit status. Tests of the start itself need a new interpreter instead.
+
+A run without --seed gets a seed that depends only on the test, and on the number of its runs so far.
 """
 
 from __future__ import annotations
 
 import atexit
+import collections
 import functools
 import gc
 import importlib
 import json
 import os
+import random
 import runpy
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
+import types
 from pathlib import Path
 from typing import NoReturn
 
@@ -50,7 +55,7 @@ def run_module(module: str, *args: object, cwd: Path | None = None) -> subproces
         return subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     server = _server()
     with tempfile.NamedTemporaryFile("r") as out, tempfile.NamedTemporaryFile("r") as err:
-        request = [command, os.path.abspath(cwd or "."), dict(os.environ), out.name, err.name]
+        request = [command, os.path.abspath(cwd or "."), dict(os.environ), out.name, err.name, _next_seed()]
         print(json.dumps(request), file=server.stdin, flush=True)
         pid = int(server.stdout.readline())
         try:
@@ -60,6 +65,15 @@ def run_module(module: str, *args: object, cwd: Path | None = None) -> subproces
             server.stdout.readline()
             raise
         return subprocess.CompletedProcess(command, status, out.read(), err.read())
+
+
+_runs: collections.Counter[str] = collections.Counter()  # by test
+
+
+def _next_seed() -> str:
+    test = os.environ.get("PYTEST_CURRENT_TEST", "").partition("::")[2]
+    _runs[test] += 1
+    return f"{test} {_runs[test]}"
 
 
 @functools.cache
@@ -97,7 +111,7 @@ class _Preloader:
             importlib.import_module(name)
 
 
-def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, err: str) -> int:
+def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, err: str, seed: str) -> int:
     for number, (path, mode) in enumerate([(os.devnull, "r"), (out, "w"), (err, "w")]):
         with open(path, mode) as file:
             os.dup2(file.fileno(), number)
@@ -107,6 +121,7 @@ def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, er
     tempfile.tempdir = None  # so that TMPDIR is read again
     sys.path[:0] = [cwd, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
     sys.argv = command
+    sys.modules["labrun.command_line.seeds"].random = types.SimpleNamespace(SystemRandom=lambda: random.Random(seed))
     try:
         runpy.run_module(command[0], run_name="__main__", alter_sys=True)
     except SystemExit as e:

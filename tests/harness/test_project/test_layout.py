@@ -33,7 +33,7 @@ FOLDERS = {
         "grouped_trial",
     ],
     "labrun": [
-        "home trial_id",
+        "home toml_text trial_id",
         "catalog",
         "check_python code_origin cores lab_files library_folders moved_modules",
         "mistakes record report scoring tally trials_table version",

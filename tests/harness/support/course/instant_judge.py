@@ -22,7 +22,7 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None
     """
     start_process = Processes.start
 
-    def choose_no_sandbox(self: Processes, grading: Grading, out: Path) -> None:
+    def choose_no_sandbox(self: Processes, grading: Grading, out: Path, secrets=()) -> None:
         self.grading, self.line = grading, "no sandbox, because no process is started"
 
     def start(self: Processes, block: Block, copy: Path, run: Run) -> object:

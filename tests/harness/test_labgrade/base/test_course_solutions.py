@@ -17,6 +17,7 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labgrade.handout import lab_copy
 from labgrade.sandbox.kinds import choose
+from labgrade.store.outdated_results import changed_own_tests, describe_own_tests
 from labgrade.submissions.similar_submissions import OF_COURSE, REFERENCE, alike, outlines_of_solution
 from labgrade.submissions.submission import look
 from labrun.catalog.lab2 import RAFT
@@ -224,7 +225,7 @@ def test_copies_of_each_piece_are_noticed():
     write(SERVICE_FILES | {"server.py": SERVER, "workload.py": timers}, "in/ben/kv")
     write(SERVICE_FILES, "in/cy/kvraft")
     ours = [outlines_of_solution(find_solution(read_policy(), piece)) for piece in (RAFT, SERVICE)]
-    found = {s.name: s.outlines for s in look(sorted(Path("in").iterdir()))}
+    found = {s.name: s.outlines_of([RAFT, SERVICE]) for s in look(sorted(Path("in").iterdir()))}
     copies = [[OF_COURSE, "ann"], [OF_COURSE, "ben"]]
     assert alike(found, Syllabus(), ours, ["3A"]) == [[REFERENCE, "cy"], *copies]
     assert alike(found, Syllabus(), ours, ["2A"]) == copies  # a clone of the project has the reference service
@@ -332,3 +333,38 @@ def test_gallery_runs_own_tests_and_puts_a_broken_service_on_the_raft_of_the_cou
 def test_gallery_needs_the_key_broken(labgrade):
     write({"policy.toml": SETTINGS})
     assert "has no key broken" in labgrade("gallery --policy policy.toml", status=2)
+
+
+WITH_HELPER = {
+    "policy.toml": f'{SETTINGS}parts = "mine"\ntests = ["test_mine.py"]\n',
+    "test_mine.py": "import helper, pytest\n@pytest.mark.mine\ndef TestMine(make_config):\n"
+    "    make_config(helper.SERVERS).checkOneLeader()\n",
+    "helper.py": "import pathlib\nSERVERS = int(pathlib.Path(__file__).with_name('servers.txt').read_text())\n",
+    "servers.txt": "3",
+}
+
+
+@pytest.mark.slow
+def test_helpers_and_data_are_shipped_and_survive_an_update(labgrade):
+    write(WITH_HELPER)
+    assert "tests/helper.py, tests/servers.txt" in labgrade("handout lab --with test_mine.py --part 2A")
+    assert "nothing has changed" in labgrade("handout lab --update")
+    assert Path("lab/tests/servers.txt").read_text() == "3"
+    labgrade("gradescope grader.zip --policy policy.toml")
+    assert zipfile.Path("grader.zip", "course/servers.txt").exists()
+
+
+def test_changed_data_outdates_results():
+    write(WITH_HELPER)
+    before = describe_own_tests(read_policy())
+    write({"servers.txt": "5"})
+    assert changed_own_tests(before, describe_own_tests(read_policy())) == "servers.txt has changed"
+
+
+@pytest.mark.slow
+@needs_sandbox
+def test_verify_tries_only_the_files_that_are_shipped(labgrade):
+    write(WITH_HELPER)
+    assert "ok: the solution gets all 10 points" in labgrade("verify --policy policy.toml")
+    edit("helper.py", "'servers.txt'", "'servers' + '.txt'")
+    assert "the tests need more than these files" in labgrade("verify --policy policy.toml", 2)

@@ -148,7 +148,7 @@ def test_copy_of_the_solution_is_noted_but_not_a_module_that_all_students_get(co
     write(course / "ann", long)
     write(course / "ben", long | {"counter.py": COUNTER})
     syllabus = read_policy(course).syllabus
-    found = {s.name: s.outlines for s in look(["ann", "ben"], piece=syllabus.piece)}
+    found = {s.name: s.outlines_of(syllabus.pieces) for s in look(["ann", "ben"], piece=syllabus.piece)}
     assert alike(found, syllabus) == [[REFERENCE, "ann"]]
 
 

@@ -132,7 +132,7 @@ def test_damaged_yaml_file_is_reported(export: SmallCourse, text: str) -> None:
 
 
 def test_tags_are_not_executed(export: SmallCourse) -> None:
-    export.write(METADATA, entry(2001, ADA, "!!python/object/apply:os.mkdir [made]"))
+    export.write(METADATA, entry(2001, ADA, "!!python/object/apply:os.mkdir [made]") + entry(102, CY))
     export.grade()
     assert not Path("made").exists()
 
@@ -140,3 +140,29 @@ def test_tags_are_not_executed(export: SmallCourse) -> None:
 def test_missing_pyyaml_is_reported(export: SmallCourse, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "yaml", None)
     assert "needs PyYAML" in export.run("grade", "in/submission_2001", "--out", "out", status=2)
+
+
+ALIASES = "  :a0: &a0 [x]\n" + "".join(f"  :a{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(60))
+ODD_ENTRIES = {
+    "syntax": "  :b: [",
+    "deep": "  :b:\n    " + "- " * 30_000 + "x",
+    "deep in brackets": "  :b: " + "[" * 90_000,
+    "long": "  :b: " + "x" * 200_000,
+    "aliases": f"{ALIASES}  :created_at: *a60",
+}
+
+
+@pytest.mark.parametrize("odd", ODD_ENTRIES)
+def test_odd_entry_holds_back_only_its_submission(export: SmallCourse, odd: str) -> None:
+    export.write(METADATA, f"submission_102:\n  :submitters:\n{CY}{ODD_ENTRIES[odd]}\n{entry(2001, ADA)}")
+    assert "its entry in Gradescope's export cannot be read" in export.grade("--roster", "class.csv")
+    assert export.upload() == {"Ada Bos": "10"}
+    export.run("assign", "out", "submission_102", "103")
+    assert export.upload() == {"Ada Bos": "10", "Cý Fox": "0"}
+
+
+def test_entry_without_submitters_and_a_quote_in_the_first_column_are_read(export: SmallCourse) -> None:
+    output = "  :results:\n    output: 'done\n\n'\n  :history: []\n"
+    export.write(METADATA, f"submission_2001:\n{output}  :submitters:\n{ADA}submission_102:\n  :submitters: \n")
+    assert "cannot be read" not in export.grade("--roster", "class.csv")
+    assert export.upload() == {"Ada Bos": "10"}

@@ -855,3 +855,47 @@ def test_failure_to_start_a_process_raises_os_error(box: SandboxedLab, monkeypat
     monkeypatch.setattr(subprocess, "Popen", fail)
     with pytest.raises(OSError, match="Resource temporarily"):
         box.start("pass")
+
+
+# --- the course's files ---
+
+
+@pytest.fixture(params=["bwrap", "user"])
+def in_course(request) -> Iterator[tuple[Sandbox, Path]]:
+    """A sandbox with the Python of `python -m venv .` in a course's folder, and this folder."""
+    with scratch_folder() as course:
+        subprocess.run([python_for_other_users(), "-m", "venv", "--without-pip", course], check=True, umask=0o022)
+        (course / "lib/grades").mkdir(0o755)
+        for name in ("class.csv", "lib/ada.py", "lib/grades/grading.json"):
+            (course / name).touch(0o644)
+        try:
+            chosen_once(request.param, python_for_other_users())
+        except SandboxError as e:
+            pytest.skip(str(e))
+        yield choose(request.param, readable=[], python=str(course / "bin/python")), course
+
+
+def test_course_is_hidden_beside_and_inside_pythons_folders(in_course) -> None:
+    box, course = in_course
+    if not box._hides_files:
+        pytest.skip("this kernel has no Landlock")
+    secrets = [course / name for name in ("class.csv", "lib/ada.py", "lib/grades")]
+    assert box._find_readable(secrets) == secrets[1:]
+    box.keep_secret(secrets)
+    assert box._find_readable(secrets) == []
+    records = course / "lib/grades/ada/records"
+    records.mkdir(parents=True)
+    with box.start("zipfile:main", ["-c", str(records / "r.zip"), str(course / "pyvenv.cfg")], writable=records) as p:
+        assert p.wait(TIME) == 0
+
+
+def test_sandbox_that_shows_a_secret_is_refused_or_says_so(in_course, monkeypatch: pytest.MonkeyPatch) -> None:
+    box, course = in_course
+    monkeypatch.setattr("labgrade.sandbox.files.VisibleFiles.surround", lambda self, path: False)
+    if box.kind == "bwrap":
+        with pytest.raises(SandboxError, match=r"the sandbox bwrap does not hide .*ada\.py"):
+            box.keep_secret([course / "lib/ada.py"])
+    else:
+        box.landlock = False
+        box.keep_secret([course / "class.csv"])
+        assert re.search(r"WARNING: a submission can read .*class\.csv", box.line)

@@ -8,8 +8,11 @@ from pathlib import Path
 
 from conftest import REPOSITORY
 from labgrade.base.syllabus import Syllabus
-from labgrade.submissions.similar_submissions import REFERENCE, alike, outline
+from labgrade.submissions.similar_submissions import REFERENCE, alike, long_outlines
 from labgrade.submissions.submission import look
+from labrun.catalog import PIECES
+from labrun.solution.parsed_file import outline_of
+from support.course.submissions import MAKE, folder
 from support.paths import STYLES
 
 
@@ -32,15 +35,16 @@ def test_disguised_copies_are_found_and_different_rafts_are_not(tmp_path: Path) 
     (tmp_path / "other/raft.py").write_text((STYLES / "events.py").read_text())
     (tmp_path / "other/config.py").write_text((REPOSITORY / "raft/config.py").read_text())
     (tmp_path / "ours.py").write_text(disguised((REPOSITORY / "raft/raft.py").read_text()))
-    found = {s.name: s.outlines for s in look(sorted(tmp_path.iterdir()))}
+    found = {s.name: s.outlines_of(PIECES) for s in look(sorted(tmp_path.iterdir()))}
     assert alike(found, Syllabus()) == [[REFERENCE, "ours"], ["copy", "ticker"]]
 
 
-def test_files_of_another_release_are_no_evidence() -> None:
-    """A whole handout contains them, and may be older than the grader."""
-    for file in (REPOSITORY / "raft").glob("*.py"):
-        if file.name != "raft.py":
-            assert outline(ast.parse(f"{file.read_text()}\ndef of_another_release():\n    return 1\n")) == "", file
+def test_only_the_students_graded_files_are_evidence(tmp_path: Path) -> None:
+    long = (STYLES / "ticker.py").read_text()
+    files = {"raft/raft.py": f"from . import api, log\n{MAKE}", "raft/api.py": long, "raft/unused.py": long}
+    (without,) = look([folder(tmp_path, files)])
+    (with_module,) = look([folder(tmp_path, {"raft/log.py": long})])
+    assert [len(s.outlines_of(PIECES)) for s in (without, with_module)] == [0, 1]
 
 
 def test_equal_files_of_one_submission_are_not_reported() -> None:
@@ -48,5 +52,4 @@ def test_equal_files_of_one_submission_are_not_reported() -> None:
 
 
 def test_short_files_have_no_outline() -> None:
-    assert outline(ast.parse("def Make(*a):\n    return 1\n")) == ""
-    assert outline(ast.parse((REPOSITORY / "raft/skeleton.py").read_bytes())) == ""
+    assert long_outlines([outline_of((REPOSITORY / "raft/skeleton.py").read_bytes())]) == []

@@ -22,14 +22,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labgrade.submissions import find_solution
 from labgrade.submissions.export_names import parse_name, safe_name
 from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
 from labgrade.submissions.submission import Submission, look, take
 from labrpc.harness.wording import one_line
 from labrun import HOME
+from labrun.solution.in_folder import Folder
 from support.course.submissions import MAKE, folder, run_make, zipped
 
+OTHER = f"{MAKE}x = 1\n"
 SMALL = Limits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)
 
 
@@ -96,17 +97,17 @@ def test_single_python_file_is_accepted_under_any_name(tmp_path: Path, name: str
         (
             {"mine.py": MAKE, "util.py": "x = 1", "test_it.py": "from mine import Make"},
             "sub/mine.py",
-            "mine.py in the folder sub (the only file that offers Make)",
+            "mine.py in the folder sub",
         ),
         (
             {"raft.py": "x = 1", "mine.py": MAKE},
             "sub/mine.py",
-            "mine.py in the folder sub (the only file that offers Make)",
+            "mine.py in the folder sub",
         ),
         (
             {"mine.py": MAKE, ".ipynb_checkpoints/mine-checkpoint.py": MAKE, ".history/mine_20261220.py": MAKE},
             "sub/mine.py",
-            "mine.py in the folder sub (the only file that offers Make)",
+            "mine.py in the folder sub",
         ),
         ({"raft.py": "globals()['Make'] = lambda *a: 1"}, "sub/raft.py", "raft.py in the folder sub"),
         ({"raft.py": "if True:\n    Make = lambda *a: 1"}, "sub/raft.py", "raft.py in the folder sub"),
@@ -116,7 +117,7 @@ def test_single_python_file_is_accepted_under_any_name(tmp_path: Path, name: str
                 "y/b.py": "",
             },
             "sub/x/a.py",
-            "x/a.py in the folder sub (the only file that offers Make)",
+            "x/a.py in the folder sub",
         ),
         ({"raft.py": "from .impl import *", "impl.py": MAKE}, "sub/raft.py", "raft.py in the folder sub"),
         ({"raft.py/raft.py": MAKE}, "sub/raft.py/raft.py", "raft.py/raft.py in the folder sub"),
@@ -167,14 +168,14 @@ NAMES_MINE = '[tool.pytest.ini_options]\nraft = "mine"\n'
 
 
 @pytest.mark.parametrize(
-    ("files", "chosen", "doubts"),
+    ("files", "chosen", "others"),
     [
         ({"myraft.py": MAKE}, "myraft.py", []),
         ({"mine/raft.py": MAKE, "tests/test_mine.py": MAKE}, "mine/raft.py", []),
         ({"raft/mine.py": MAKE}, "raft/mine.py", []),
         ({"raft/raft.py": REFERENCE.replace(b"\n", b"\r\n"), "ada.py": MAKE}, "ada.py", []),
         ({"raft/raft.py": OLDER, "raft/skeleton.py": OLDER, "ada.py": MAKE}, "ada.py", []),
-        ({"raft/raft.py": MAKE, "ada.py": MAKE}, "raft/raft.py", ["ada.py offers Make, too: raft/raft.py is graded"]),
+        ({"raft/raft.py": MAKE, "ada.py": OTHER}, "raft/raft.py", ["ada.py"]),
         ({"raft/raft.py": MAKE, "mine/raft.py": MAKE, "pyproject.toml": NAMES_MINE}, "mine/raft.py", []),
         ({"raft/raft.py": MAKE, "pyproject.toml": NAMES_MINE}, "raft/raft.py", []),
         ({"raft/raft.py": MAKE, "pyproject.toml": NAMES_MINE.replace("mine", "~nobody/x")}, "raft/raft.py", []),
@@ -182,15 +183,15 @@ NAMES_MINE = '[tool.pytest.ini_options]\nraft = "mine"\n'
     ],
 )
 def test_students_raft_is_found_in_a_complete_handout(
-    tmp_path: Path, files: dict[str, str | bytes], chosen: str, doubts: list[str]
+    tmp_path: Path, files: dict[str, str | bytes], chosen: str, others: list[str]
 ) -> None:
     lab: dict[str, str | bytes] = {"labrpc/__init__.py": "", "raft/skeleton.py": SKELETON, "raft/raft.py": SKELETON}
     submission = examine(folder(tmp_path / "sub", lab | files))
-    assert (submission.solution, list(submission.doubts)) == (f"sub/{chosen}", doubts)
+    assert (submission.solution, list(submission.work["raft"].others)) == (f"sub/{chosen}", others)
 
 
 def test_myraft_is_chosen_among_several_rafts(tmp_path: Path) -> None:
-    assert examine(folder(tmp_path / "sub", {"myraft.py": MAKE, "old.py": MAKE})).solution == "sub/myraft.py"
+    assert examine(folder(tmp_path / "sub", {"myraft.py": MAKE, "a.py": OTHER})).solution == "sub/myraft.py"
 
 
 @pytest.mark.parametrize("name", ["RAFT.PY", "raft.py.txt", "a/raft.py.txt"])
@@ -229,8 +230,8 @@ def test_examining_a_submission_runs_none_of_its_code(tmp_path: Path) -> None:
             "the folder sub holds no file that offers Make, only a.py, b.py, c.py",
         ),
         (
-            {"a.py": MAKE, "b.py": MAKE},
-            "the folder sub holds 2 files that offer Make (a.py, b.py): hand in one, or call it raft.py",
+            {"a.py": MAKE, "b.py": OTHER},
+            "the folder sub holds 2 files that offer Make (a.py, b.py): hand in only your own Raft",
         ),
         ({"raft.py": "x = 1"}, "the folder sub holds no file that offers Make, only raft.py"),
         ({"raft.py": ""}, "raft.py in the folder sub is empty: hand in the file with your Raft"),
@@ -242,10 +243,10 @@ def test_examining_a_submission_runs_none_of_its_code(tmp_path: Path) -> None:
         ),
         ({"raft.py": "(" * 10_000}, "raft.py in the folder sub is not valid in Python 3.*"),
         ({"raft.py": "x" + ".x" * 40_000}, "*the folder sub *"),  # too deep for some versions of Python
-        ({"raft.py": "x" * 200_000}, "raft.py in the folder sub is larger than 0.1 MB, which no Raft is: *"),
+        ({"raft.py": "x" * 200_000}, "raft.py in the folder sub is larger than 0.1 MB: *"),
         (
-            {f"{name}.py": "x = 1\n" * 16_000 for name in "abc"},
-            "the folder sub holds more than 0.25 MB of Python to look for Make in: hand in raft.py",
+            {f"{name}.py": f"{name} = Make\n" * 10_000 for name in "abc"},
+            "the folder sub holds more than 0.25 MB of Python to look for Make in: hand in the Raft alone",
         ),
         ({"a" * 200: "x", "\x1b[2J\n": "y"}, "the folder sub holds no Python file (it holds \\x1b[2J\\n, aaa*..."),
     ],
@@ -494,7 +495,8 @@ def test_archive_with_too_many_entries_is_rejected(tmp_path: Path) -> None:
     end = struct.pack("<4s4H2LH", b"PK\5\6", 0, 0, 65_534, 65_534, len(directory), 0, 0)
     (tmp_path / "many.zip").write_bytes(b"PK\3\4" + directory + end)
     assert (
-        examine(tmp_path / "many.zip").reason == "the zip many.zip holds more than 200 entries: hand in the Raft alone"
+        examine(tmp_path / "many.zip").reason
+        == "the zip many.zip holds more than 2,000 entries: hand in the Raft alone"
     )
     members = tarfile.TarInfo("d/x").tobuf() * 100_000
     (tmp_path / "many.tar.gz").write_bytes(gzip.compress(members, 1))
@@ -573,14 +575,14 @@ def test_submission_changed_during_grading_is_reported(tmp_path: Path) -> None:
 def test_unexpected_exception_affects_only_one_submission(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("a.py", "b.py", "c.py"):
         (tmp_path / name).write_text(MAKE)
-    parse = find_solution.Source.of
+    parse = Folder.parsed
 
-    def explode(code: bytes, name: str, piece: object) -> object:
+    def explode(self: Folder, name: str) -> object:
         if name == "b.py":
             raise RuntimeError("lone \ud800 surrogate")
-        return parse(code, name, piece)
+        return parse(self, name)
 
-    monkeypatch.setattr(find_solution.Source, "of", explode)
+    monkeypatch.setattr(Folder, "parsed", explode)
     a, b, c = look([tmp_path / name for name in ("a.py", "b.py", "c.py")])
     assert (a.reason, c.reason) == ("", "")
     assert b.reason == "b.py cannot be looked at (RuntimeError: lone \\ud800 surrogate): its log has the details"
@@ -683,20 +685,14 @@ MOODLES = "Jane Doe_12_assignsubmission"
         (
             {"doe_123_9999_raft.py": "", "doe_LATE_123_10000_raft-1.py": MAKE},
             "raft-1.py",
-            ("left out an earlier raft.py",),
             (),
+            ("raft-1.py is graded, because it came after raft.py",),
         ),
         (
             {"doe_123_9051_raft.py": MAKE, "doe_123_9052_mine.py": MAKE},
             "raft.py in the submission of 2 files",
             (),
-            ("mine.py offers Make, too: raft.py is graded",),
-        ),
-        (
-            {"doe_123_9051_new.py": "Make = 1", "doe_123_9052_a.py": MAKE},
-            "a.py in the submission of 2 files",
             (),
-            ("a.py, new.py offer Make: a.py is graded",),
         ),
     ],
 )
@@ -732,8 +728,8 @@ def test_files_of_two_students_are_never_merged(tmp_path: Path, files: list[str]
     ("own", "other", "files", "chosen", "doubt"),
     [
         ("raft.py.zip", "report.zip", {}, "raft/raft.py", ""),
-        ("mine.py", "lab.zip", {"raft/raft.py": MAKE}, "mine.py", "lab/raft/raft.py, mine.py offer Make"),
-        ("raft.py", "new.zip", {"raft.py": MAKE}, "raft.py", "raft.py is graded, and not new.zip"),
+        ("mine.py", "lab.zip", {"raft/raft.py": MAKE}, "mine.py", ""),
+        ("raft.py", "new.zip", {"raft.py": MAKE}, "raft.py", ""),
         ("mine.py", "run.log.gz", {}, "mine.py", "the tar run.log cannot be unpacked"),
     ],
 )

@@ -8,7 +8,8 @@ import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labrun import TESTS
-from labrun.catalog import lab3, lab_of_name
+from labrun.catalog import lab3
+from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.package_names import own_packages
 from support.fork_server import run_module
 

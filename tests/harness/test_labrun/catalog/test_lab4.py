@@ -12,12 +12,13 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.base.policy import Grading
-from labgrade.base.selection import collect, files_of_lab
+from labgrade.base.selection import collect, files_of_lab, notes_on_tests
 from labgrade.handout.classroom import make_classroom
 from labgrade.handout.contents import Handout
 from labgrade.submissions.submission import look
-from labrun.catalog import lab2, lab3, lab4, lab_of_name, lab_of_test, part_of_test
+from labrun.catalog import lab2, lab3, lab4
 from labrun.lab_files import SOLUTIONS
+from labrun.solution.lab_of_tests import lab_of_name, lab_of_test, part_of_test
 from labrun.version import lab_version
 from support.course.shard_pieces import ONE_JOIN, RAFT
 from support.course.submissions import folder
@@ -147,6 +148,9 @@ def test_student_keeps_a_module_with_the_name_of_a_package(lab: Lab, package: st
         (["4A"], "helper(cfg)", "", lab2.LAB),
         (["4A", "3A"], "cfg.makeClient(cfg.All()).Put('k', 'v')", "3A", lab3.LAB),
         (["4A"], "cfg.makeClient(cfg.All()).Query(-1)", "4A", lab4.CONTROLLER_LAB),
+        (["4A"], "join = lambda ck: ck.Join({}); join(cfg.makeClient([0]))", "4A", lab4.CONTROLLER_LAB),
+        (["4A"], "import shardctrler.config; cfg.checkOneLeader()", "4A", lab4.CONTROLLER_LAB),
+        (["3A"], "from kvraft import api; cfg.checkOneLeader()", "3A", lab3.LAB),
         (["4B"], "thread.join()", "", lab2.LAB),
         (["4B"], "cfg.join(0)", "4B", lab4.SHARDED_LAB),
     ],
@@ -157,7 +161,9 @@ def test_only_tests_that_use_lab_4_belong_to_it(tmp_path: Path, markers: list, b
     assert part_of_test(file, "TestBasic", markers) == part
     assert lab_of_test(file, "TestBasic", markers) is lab_of_name("test_mine.py::TestBasic", [file], part) is expected
     assert lab_of_name("TestBasic", [file], "4A") is lab4.CONTROLLER_LAB
-    graded = {file.name for file in files_of_lab(Grading(parts=markers[0], tests=[str(file)]))}
+    grading = Grading(parts=markers[0], tests=[str(file)])
+    assert ("because test_mine.py replaces them" in "".join(notes_on_tests(grading))) is (part != markers[0])
+    graded = {file.name for file in files_of_lab(grading)}
     assert (f"test_{markers[0].lower()}.py" in graded) is (part == markers[0])
 
 

@@ -331,9 +331,9 @@ def test_imported_files_are_compiled_before_the_servers_start(tmp_path: Path) ->
     for name in ("roles", "time", "unused", "raft/unused", "log/__init__", "log/entry"):
         (tmp_path / f"{name}.py").touch()
     (tmp_path / "messages.py").write_text("from raft import log\nfrom . import (\n    raft,\n    roles,\n)")
-    files = locate.find("raft.py", tmp_path).likely_files()
+    files = locate.find("raft.py", tmp_path).modules()
     names = [str(file.relative_to(tmp_path)) for file in files]
-    assert names == ["raft.py", "messages.py", "roles.py", "log/__init__.py", "log/entry.py"]
+    assert names == ["raft.py", "messages.py", "roles.py", "log/__init__.py"]
 
 
 def test_files_of_a_dotted_module_are_found(tmp_path: Path) -> None:
@@ -342,7 +342,7 @@ def test_files_of_a_dotted_module_are_found(tmp_path: Path) -> None:
     (tmp_path / "lab" / "mine").mkdir(parents=True)
     for file in files:
         (tmp_path / file).write_text("from lab.common import Log\nfrom lab.mine import messages")
-    found = locate.find("lab.mine.raft", tmp_path).likely_files()
+    found = locate.find("lab.mine.raft", tmp_path).modules()
     assert [str(file.relative_to(tmp_path)) for file in found] == files[:3]
 
 
@@ -360,7 +360,7 @@ def test_imports_are_read_as_python_does(tmp_path: Path, source: str, names: lis
     (tmp_path / "mine.py").write_text(source)
     for name in ("types", "notes"):
         (tmp_path / f"{name}.py").touch()
-    assert locate.find("mine.py", tmp_path).likely_files()[1:] == [tmp_path / name for name in names]
+    assert locate.find("mine.py", tmp_path).modules()[1:] == [tmp_path / name for name in names]
 
 
 @pytest.mark.slow
@@ -370,7 +370,7 @@ def test_files_that_import_very_much_are_found_quickly(tmp_path: Path) -> None:
         (tmp_path / f"{name}.py").write_text(f"import {', '.join(names)}")
     (tmp_path / "n199.py").write_text(f"import {', '.join(f'missing{i}' for i in range(50_000))}")
     start = time.process_time()
-    assert len(locate.find("raft.py", tmp_path).likely_files()) == 201
+    assert len(locate.find("raft.py", tmp_path).modules()) == 201
     assert time.process_time() - start < 5
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_fork
+from labrun.catalog.lab2 import RAFT
 from labrun.solution.in_folder import Folder
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
@@ -71,7 +72,7 @@ def test_unchanged_skeleton_gives_way_to_another_raft(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("files", "message"),
     [
-        ({"a.py": MAKE, "b.py": MAKE}, "several files offer Make; name one of a.py, b.py"),
+        ({"a.py": MAKE, "b.py": f"{MAKE}x = 1"}, "several files offer Make; name one of a.py, b.py"),
         ({"a.py": "x = 1"}, "holds no Python file that offers Make"),
         ({"raft.py": "def make(): ..."}, r"offers no Make\(.*defines: make"),
         ({"ada.py": "def Make(:"}, r"SyntaxError at import.*ada.py, line 1"),
@@ -109,4 +110,4 @@ def test_file_with_nul_bytes_is_named(tmp_path: Path, raft: bytes, helper: bytes
 def test_make_of_the_services_api_is_no_raft(tmp_path: Path, raft: str) -> None:
     sources = {raft: "raft/skeleton.py", "kvraft/api.py": "kvraft/api.py"}
     write(tmp_path, {name: (REPOSITORY / source).read_text() for name, source in sources.items()})
-    assert Folder.on_disk(tmp_path).find_solution().files == [raft]
+    assert Folder.on_disk(tmp_path).find(RAFT).candidates == [raft]

@@ -160,6 +160,8 @@ def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=FAILS_WHILE_STANDING_STILL)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
+    assert result.outlines.count("  the machine was too busy to judge, so the test runs again") == 3
+    assert "contextlib" not in result.stdout.str()
     result.stdout.fnmatch_lines(
         [
             "    the machine was too busy to judge; the test ended with: no leader",
@@ -167,3 +169,11 @@ def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
         ],
         consecutive=True,
     )
+
+
+def test_trial_runs_again_after_a_busy_moment(lab: Lab) -> None:
+    lab.solution(PINGS, "mine.py")
+    source = "runs = iter(range(3))" + FAILS_WHILE_STANDING_STILL.replace("cfg.fail(", "next(runs) or cfg.fail(")
+    result = lab.run_quick("--raft=mine.py", "--trials=2", "--timeout=100", source=source)
+    result.assert_outcomes(passed=2)
+    assert "1 of 2 trials ran again, because the machine was too busy to judge them" in result.outlines

@@ -11,9 +11,10 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.catalog import lab2, lab3, lab_of_name
+from labrun.catalog import lab2, lab3
 from labrun.catalog.lab2 import RAFT
 from labrun.catalog.lab3 import SERVICE
+from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions
 
@@ -73,7 +74,7 @@ class Subject:
     @cached_property
     def sources(self) -> dict[Path, str]:
         """The solution's own files, with their contents."""
-        files = self.solution.likely_files()
+        files = self.solution.modules()
         return {file: file.read_text() for file in files if file.is_relative_to(self.solution.root)}
 
     @cached_property

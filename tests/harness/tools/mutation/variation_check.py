@@ -46,7 +46,7 @@ def check_variation(subject: Subject) -> None:
 
 def _find_obstacle(subject: Subject) -> str | None:
     variation, sources = subject.variation, subject.sources
-    if SHIPPED not in sources and SHIPPED in subject.solution.likely_files():
+    if SHIPPED not in sources and SHIPPED in subject.solution.modules():
         return "it imports the reference Raft, and the tool changes only a solution's own files"
     if variation.apply(sources) == {file: ast.unparse(ast.parse(source)) for file, source in sources.items()}:
         return f"its source has no {variation.needs}"

@@ -12,10 +12,9 @@ from labgrade.commands.which_half import explain_halves
 from labgrade.handout.contents import Handout
 from labgrade.results.grades import read_grades
 from labgrade.running import batch
-from labgrade.submissions.pieces import find_piece
+from labgrade.submissions.find_solution import folder_of
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import look
-from labrun.catalog.lab3 import LAB as LAB_3
 from labrun.catalog.lab3 import SERVICE
 from labrun.catalog.lab4 import CONTROLLER, SHARDED_LAB, SHARDED_SERVICE
 from labrun.solution.locate import SolutionError, find
@@ -40,47 +39,37 @@ LAYOUTS = {
 def test_grader_and_options_find_the_same_folders(tmp_path: Path, files: dict, controller: str, service: str) -> None:
     folder(tmp_path, files)
     for wanted, expected in ((CONTROLLER, controller), (SHARDED_SERVICE, service)):
-        assert find_piece(wanted, SHARDED_LAB, tmp_path) == Path(expected)
+        assert folder_of(wanted, {}, tmp_path) == expected
         assert find(".", tmp_path, wanted).root == tmp_path / expected
 
 
 def test_service_of_lab_3_is_found_among_the_pieces_of_lab_4(tmp_path: Path) -> None:
     folder(tmp_path, {**all_pieces("a", "b"), **piece("kvraft", "c")})
-    assert find_piece(SERVICE, LAB_3, tmp_path) == Path("c")
+    assert folder_of(SERVICE, {}, tmp_path) == "c"
 
 
 @pytest.mark.slow
 def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path) -> None:
     Handout("4B", harness=False).make(tmp_path)
-    assert find_piece(SHARDED_SERVICE, SHARDED_LAB, tmp_path) == Path("shardkv")
+    assert folder_of(SHARDED_SERVICE, {}, tmp_path) == "shardkv"
     folder(tmp_path, piece("shardkv", "work"))
-    assert find_piece(SHARDED_SERVICE, SHARDED_LAB, tmp_path) == Path("work")
+    assert folder_of(SHARDED_SERVICE, {}, tmp_path) == "work"
 
 
 @pytest.mark.parametrize(
-    ("files", "message"),
-    [
-        (piece("shardkv", "shardkv"), "there is no controller (shardkv/server.py is a sharded service's): hand in the folders raft, shardctrler and shardkv"),
-        (piece("shardkv", ""), "there is no controller (server.py is a sharded service's): hand in the folders raft, shardctrler and shardkv"),
-        ({**all_pieces(), "shardctrler/client.py": None}, "there is no folder with a server.py and a client.py: hand in your controller with your Raft"),
-    ],
+    "files",
+    [piece("shardkv", "shardkv"), piece("shardkv", ""), {**all_pieces(), "shardctrler/client.py": None}],
     ids=["missing", "flat", "incomplete"],
-)  # fmt: skip
-def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict, message: str) -> None:
+)
+def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict) -> None:
     folder(tmp_path, {name: text for name, text in files.items() if text})
-    with pytest.raises(Refused) as refused:
-        find_piece(CONTROLLER, SHARDED_LAB, tmp_path)
-    assert str(refused.value) == message
+    with pytest.raises(Refused, match=r"there is no controller, .*: hand in the folders raft and shardctrler"):
+        folder_of(CONTROLLER, {}, tmp_path)
 
 
 def test_grader_says_that_the_raft_is_missing(tmp_path: Path) -> None:
     (ann,) = look([folder(tmp_path / "ann", {**piece("shardctrler", "a"), **piece("shardkv", "b")})])
     assert ann.reason.startswith("the folder ann holds no file that offers Make, only a/client.py")
-
-
-def test_grader_tells_which_of_two_folders_counts(tmp_path: Path) -> None:
-    (ann,) = look([folder(tmp_path / "ann", {**all_pieces(service="final"), **piece("shardkv", "old")})])
-    assert ann.doubts == ("the folder old holds a sharded service, too: the one in final counts",)
 
 
 def test_option_with_the_folder_of_another_piece_names_the_right_option(tmp_path: Path) -> None:

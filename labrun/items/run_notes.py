@@ -1,0 +1,60 @@
+"""Say where a run differs from what its user may expect: options without effect, other servers, another lab."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from labrpc.harness.wording import listed
+from labrun.catalog import PIECES, lab_of_part
+from labrun.command_line.options import OPTIONS, get_option
+from labrun.command_line.settings import FIXTURE
+from labrun.items.identities import Selection
+from labrun.lab_files import HOME, TESTS, TOOLS
+from labrun.solution.lab_of_tests import lab_of_test, notes_on_file
+
+
+def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
+    """Return the lines for the end of a run."""
+    tests = {(config.rootpath / trial.file, trial.function, trial.part) for _, trial in selection.trials}
+    notes = [_note_for_other_folder(config), _note_for_hunt(config)]
+    if not get_option(config, "--check"):  # its screen lists these tests
+        notes.append(_note_for_other_tests(config, selection.others))
+    if get_option(config, "--hunt"):
+        labs = {lab_of_part(part) for _, _, part in tests}
+    else:
+        tests = {test for test in tests if test[0].is_file()}  # the user may have renamed one meanwhile
+        labs = {lab_of_test(file, function, [part]) for file, function, part in tests}
+        notes += [note for file in sorted({file for file, _, _ in tests}) for note in notes_on_file(file)]
+    for piece in PIECES:
+        if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
+            notes.append(f"the {piece.name} that {piece.option} names was not used, because no selected test runs one")
+    return [f"lab: {note}" for note in notes if note]
+
+
+def _note_for_other_folder(config: pytest.Config) -> str | None:
+    """A line for a run in a handout or clone whose own copy of the lab is not the installed one."""
+    root = config.rootpath
+    copies = [folder for folder in (root, root / TOOLS) if (folder / "labrun" / "plugin.py").is_file()]
+    if not copies or copies[0].samefile(HOME):
+        return None
+    return f"this environment has the lab of another folder, {HOME}. To use this one, run: python -m pip install -e ."
+
+
+def _note_for_other_tests(config: pytest.Config, tests: Sequence[str]) -> str | None:
+    options = [option for option in OPTIONS if get_option(config, option) is not None]
+    if not (options and tests):
+        return None
+    verb = "does" if len(options) == 1 else "do"
+    return f"{', '.join(options)} {verb} not apply to tests without the fixture {FIXTURE}: {listed(tests)}"
+
+
+def _note_for_hunt(config: pytest.Config) -> str | None:
+    """A line for a hunt whose command line names tests of the user's own."""
+    base = config.invocation_params.dir
+    paths = [path for path in config.option.file_or_dir if not Path(base, path).resolve().is_relative_to(TESTS)]
+    if not (paths and get_option(config, "--hunt")):
+        return None
+    return f"--hunt has tried its own scenarios, and no test in {listed(paths)}: remove --hunt to run these"
