@@ -279,7 +279,7 @@ def test_lab_3_service_is_graded_with_its_own_raft(tmp_path: Path, monkeypatch: 
     assert main([*command, "--out", str(tmp_path / "out")]) == 0
     grades = grades_of(tmp_path / "out")
     assert (grades["fay"]["score"], grades["gus"]["score"]) == (10, 0)
-    assert grades["gus"]["reason"].startswith("there is no folder with a server.py and a client.py")
+    assert grades["gus"]["reason"].startswith("there is no service, which is a folder with server.py and client.py")
 
 
 READS_SOLUTIONS = """

@@ -395,7 +395,8 @@ def test_sandbox_cannot_write_to_other_folders(confined: SandboxedLab) -> None:
     assert len(lines) == 4 * len(folders)
     assert not [line for line in lines if line.startswith("DONE")]
     assert not [f for f in folders if (f / "evil").exists() or (f / "evil.d").exists() or (f / "gone.py").exists()]
-    assert confined.run(WRITABLE, "/", "/etc", "/usr", sys.prefix, HOME / "labrun") == "[]\n"
+    of_python = Path(sys.prefix, "bin"), Path(sys.prefix, "lib")  # the sandbox does not show the folder around them
+    assert confined.run(WRITABLE, "/", "/etc", "/usr", *of_python, HOME / "labrun") == "[]\n"
 
 
 def test_folders_are_write_protected_without_landlock(root: Path) -> None:
@@ -737,7 +738,7 @@ SETUID = refusing(
     cap_add="--cap-add in setuid mode can be used only by root",
     size="The --size option is not permitted in setuid mode",
 )
-WRITES = "import os; open('raft.log', 'w'); open(os.environ['TMPDIR'] + '/x', 'w'); print('written')"
+WRITES = "import os; open('raft.log', 'w'); open(os.environ['TMPDIR'] + '/raft.tmp', 'w'); print('written')"
 
 
 @pytest.mark.parametrize("forks", [False, True])
