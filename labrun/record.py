@@ -117,6 +117,9 @@ class Record:
     busy_runs: int = 0  # earlier runs of this trial for which the machine was too busy to give a verdict
     fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
     mistake: str = ""  # the kind and the line of a failure's main finding, such as "two votes at myraft.py:169"
+    code: str = ""  # the line that the first of the `causes` blames, as "FILE:LINE | CODE"
+    fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
+    fact_seed: int | None = None  # if the `facts` come from another run, in virtual time: its seed
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

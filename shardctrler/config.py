@@ -37,6 +37,8 @@ PASSED = "  ... Passed"  # lab 4 prints no figures
 class Trial(ClerkTrial):
     """One run of one test of part 4A. Its roles are "raft", "controller" and "controller clerk"."""
 
+    rejected: Sequence[api.Config] = ()  # the results of Query that have failed the test
+
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.controller_history: list[ControllerOperation] = []
@@ -64,8 +66,12 @@ class Config(ServiceConfig):
     def makeClient(self, to: Collection[int]) -> ControllerClient:
         """Return a client whose clerk can reach the servers in `to`."""
         instance = self._new_client()
-        clerk = self._make_clerk("controller clerk", instance, list(self._shuffled_ends(instance, to).values()))
-        return ControllerClient(self, clerk, -1 - instance.number, self._trial.controller_history)
+        ends = self._shuffled_ends(instance, to).values()
+        clerk = self._make_clerk("controller clerk", instance, list(ends))
+        client = ControllerClient(self, clerk, -1 - instance.number, self._trial.controller_history)
+        for end in ends:
+            end.client = client
+        return client
 
     def start_clients(self, count: int) -> None:
         """Start clients that make random changes and Queries until `finish_clients` is called. For --hunt."""
@@ -123,4 +129,10 @@ class Config(ServiceConfig):
 
     def reject(self, message: str, *configs: api.Config) -> None:
         """Fail the test because of these results of Query."""
-        self.fail(message, f"Query returned {' and '.join(map(str, configs))}", kind="wrong result")
+        facts = f"Query returned {' and '.join(map(str, configs))}"
+        if len(configs) == 2:
+            owners = enumerate(zip(configs[0].Shards, configs[1].Shards, strict=False))
+            if moves := [f"{shard} ({old} -> {new})" for shard, (old, new) in owners if old != new]:
+                facts = f"the owners differ for the shards {', '.join(moves)}; {facts}"
+        self._trial.rejected = configs
+        self.fail(message, facts, kind="wrong result")

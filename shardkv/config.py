@@ -195,11 +195,15 @@ class Config(ClerkConfig):
     def make_controller_client(self, controller: ControllerGroup) -> ControllerClient:
         """Return a client of a controller."""
         instance = self._new_client()
-        clerk = self._make_clerk("controller clerk", instance, self._ends_to(controller, instance))
+        ends = self._ends_to(controller, instance)
+        clerk = self._make_clerk("controller clerk", instance, list(ends))
         history = self._trial.controller_history if controller is self.controller else []
-        return ControllerClient(self, clerk, -1 - instance.number, history)
+        client = ControllerClient(self, clerk, -1 - instance.number, history)
+        for end in ends:
+            end.client = client
+        return client
 
-    def _ends_to(self, controller: ControllerGroup, clerk: Instance) -> list[labrpc.ClientEnd]:
+    def _ends_to(self, controller: ControllerGroup, clerk: Instance) -> list[ClerkEnd]:
         return [ClerkEnd(self, _endname(clerk, server), clerk, server) for server in controller.numbers]
 
     # --- checks ---

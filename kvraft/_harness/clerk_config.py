@@ -52,6 +52,7 @@ class ClerkTrial(raft.config.Trial):
         self.slow_ends = SLOW_ENDS if virtual else 0
         self.history: list[Operation] = []
         self.clerk_calls: list[ClerkCall] = []
+        self.hanging: Any = None  # the operation that has failed the test by not returning
         self.maxraftstate = -1
         self.unexpected_key: str | None = None  # whose value made Client.check fail
         self.judgement: Judgement | None = None  # of the history, once the test has checked it
@@ -231,5 +232,6 @@ class ClerkUser(Generic[OperationType]):
             and since is not None
             and self.cfg.seconds() - max(call.called, since) > self.cfg._patience()
         ):
+            self.cfg._trial.hanging = call
             facts = f"client {self.number} called it at {call.called:.2f} s; {self.cfg._describe_hang(call)}"
             raise LabFailure(f"{call.as_call} has not returned", facts, cause="deadlock", kind="no return")

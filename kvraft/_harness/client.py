@@ -58,6 +58,7 @@ class Client(ClerkUser[Operation]):
         self.call = operation = Operation(kind, key, value, self.number, self.cfg.seconds())
         if self.counted:
             self.cfg.history.append(operation)
+        calls = len(self.cfg._trial.clerk_calls)
         result = function()
         self.call = None
         self.cfg.operations += self.counted
@@ -65,6 +66,8 @@ class Client(ClerkUser[Operation]):
             operation.returned = self.cfg.seconds()
         elif isinstance(result, str):  # otherwise the Get has no result to check, and Client.Get fails the test
             operation.value, operation.returned = result, self.cfg.seconds()
+        if len(self.cfg._trial.clerk_calls) == calls < MAX_CLERK_CALLS and self.cfg.clients and not self.cfg._is_paced:
+            time.sleep(RETRY_INTERVAL)  # the skeleton's clerk sends nothing, so a client's loop would never pause
         return result
 
 
@@ -82,7 +85,7 @@ class ClerkEnd(labrpc.ClientEnd):
         self._server = server
         self._operation: Operation | None = None  # of the last Call
         self._next_retry = 0.0  # s since the test began
-        self.client: Client | None = None  # whose Calls are recorded. None while MakeClerk runs
+        self.client: ClerkUser[Any] | None = None  # whose Calls are recorded. None while MakeClerk runs
         self._rng = random.Random(cfg.rng.getrandbits(62))
         cfg.net.Connect(endname, server)
         cfg._routes[endname] = clerk.number, server

@@ -1,7 +1,7 @@
 """The Raft as a key/value server gets it from `kvraft.api.Make`.
 
 An observer learns what the server and its Raft tell each other, as in lab 2, where the harness is the service. A Raft
-without Kill or CondInstallSnapshot gets these methods, so that any service works with any Raft.
+without Kill or CondInstallSnapshot gets these methods, so that a service may always call them.
 """
 
 from __future__ import annotations

@@ -57,6 +57,7 @@ class Failure:
     causes: list[str] = field(default_factory=list)  # likely mistakes in the solution, from one of the trials
     log: str = ""  # file of one of the trials, relative to the folder with the submission's results
     picture: str = ""  # like `log`
+    code: str = ""  # the line that the first cause blames, as "FILE:LINE | CODE"
 
 
 @dataclass
@@ -373,6 +374,7 @@ def _failures(records: Sequence[Record]) -> Iterable[Failure]:
             repeat=_for_students(first.repeat),
             cause=first.cause,
             causes=next((list(r.causes) for r in kind if r.causes), []),
+            code=next((r.code for r in kind if r.causes), ""),
             log=first.log or "",
             picture=next((r.picture for r in kind if r.picture), ""),
         )

@@ -38,6 +38,8 @@ def describe_test(t: TestGrade, rule: str) -> list[str]:
     for failure in t.failures:
         lines += ["", failure.message]
         lines += [f"    likely cause: {cause}" for cause in failure.causes]
+        if failure.code:
+            lines.append(f"        {failure.code}")
         if failure.seeds:
             lines.append(f"    with {shown_seeds(failure.seeds)}")
         lines += [f"    {line}" for line in _how_to_repeat(failure)]

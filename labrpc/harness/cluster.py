@@ -25,7 +25,7 @@ from labrpc.harness.instance import Instance
 from labrpc.harness.links import Links, Routes
 from labrpc.harness.observer import complete
 from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
-from labrpc.harness.stacks.thread_report import describe_hang
+from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
 from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import BaseTrial, Figures, Step, StepKind
 from labrpc.harness.without_kill import Crasher, threads_of
@@ -116,7 +116,7 @@ class Cluster:
     def begin(self, description: str) -> None:
         """Print the first line of a test, which ends with three dots, and start its figures."""
         self.print(description if description.endswith("...") else f"{description} ...")
-        self._note(f"begin {description}")
+        self._note(f"begin {description}", "begin")
         self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self._count_commands())
 
     def end(self) -> None:
@@ -324,12 +324,13 @@ class Cluster:
         self.net.Cleanup()
         self._release_threads()
         self._await_kills(kills)
-        is_kill_stuck = any(kill.is_alive() for kill in kills)  # then the threads that go on are only its consequence
+        # Then the threads that go on are only a consequence.
+        is_stuck = any(kill.is_alive() for kill in kills) or describe_deadlock(self._trial.threads)
         self._trial.host.close()
         end_waits(self._left_to_harness())
         leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
         try:
-            culprits = [] if is_kill_stuck else self._should_have_ended(leaked)
+            culprits = [] if is_stuck else self._should_have_ended(leaked)
             for line in warn_of_leaks(culprits):  # raises LeakWarning with -W error
                 self._note(line)
         finally:

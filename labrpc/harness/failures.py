@@ -35,7 +35,9 @@ class LabFailure(AssertionError):
     cause = "lab"
 
     def __init__(self, message: str, facts: str = "", *, cause: str = "", kind: FailureKind = "") -> None:
-        super().__init__(f"{message}: {facts}" if facts else message)
+        # Some of Go's messages end in a line break, and others in a value that may be empty.
+        sentence = f"{message}''" if message.endswith(":\n") else message.removesuffix("\n")
+        super().__init__(f"{sentence}: {facts}" if facts else message)
         self.message = message
         self.cause = cause or self.cause
         self.kind = kind

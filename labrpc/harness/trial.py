@@ -22,7 +22,9 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 Makers = Mapping[str, Callable[..., Any]]
 """The functions of a solution that make servers and clients, by their roles."""
 
-StepKind = Literal["", "start", "crash", "connect", "disconnect", "agreement", "hold", "failure", "end", "thread"]
+StepKind = Literal[
+    "", "begin", "start", "crash", "connect", "disconnect", "agreement", "hold", "failure", "end", "thread"
+]
 """After a step of the kind "end", each of the kind "thread" describes where threads of the solution are."""
 
 

@@ -16,7 +16,7 @@ from labrun.command_line import shell
 from labrun.command_line.options import DEFAULT_CHECK
 from labrun.items.identities import WITHOUT_FIXTURE
 from labrun.items.inspection_summary import distinct_findings, inspection_lines
-from labrun.items.last_screen import count_rows, first_rows, fit_failure
+from labrun.items.last_screen import count_rows, first_rows, fit_failure, rows_of
 from labrun.items.wrapping import wrap
 from labrun.record import Record
 from labrun.scoring import Policy
@@ -24,7 +24,6 @@ from labrun.trials_table import table
 
 MAX_NAMES = 3  # of tests in a sentence
 MAX_WARNINGS = 2  # that are shown
-MIN_FINDING = 9  # rows that a finding gets, however many notes there are
 LIMITS_TITLE = "lab: limits of this check"
 WAYS = {
     "tests": "in virtual time",
@@ -92,8 +91,8 @@ class Screen:
         limits = [row for line in self._limits.summary() for row in first_rows(wrap(line, width), width, 1)]
         room = height - count_rows([*top, *limits, *command], width)
         notes = [row for note in self._notes(width) for row in wrap(note, width)]
-        notes = first_rows(notes, width, max(room - (MIN_FINDING if self.finding else 0), 1))
-        finding = self._finding(width, room - count_rows(notes, width))
+        finding = self._finding(width, room - bool(notes))
+        notes = first_rows(notes, width, max(room - count_rows(finding, width), 1))
         return [*top, *finding, *limits, *notes, *command]
 
     def progress(self) -> str:
@@ -180,10 +179,9 @@ class Screen:
         finding = self.finding
         if finding is None:
             return []
-        record = finding.record
-        screen = fit_failure(record.changed(repeat=""), finding.text, width, room + 2)  # without a section "repeat"
-        causes = [" likely causes ".center(width, "-"), *screen.causes] if screen.causes else []
-        return [f" first finding: {_where(finding)} ".center(width, "-"), *screen.message, *screen.facts, *causes]
+        screen = fit_failure(finding.record.changed(repeat=""), finding.text, width, room)
+        title = f" first finding: {_where(finding)} ".center(width, "-")
+        return [title, *screen.message, *rows_of(screen.sections, width)]
 
     def _notes(self, width: int) -> Iterator[str]:
         runner, results = self.runner, self.runner.results

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from types import CodeType
@@ -144,6 +145,12 @@ def hide_frames(item: pytest.Item, is_hidden: Callable[[str], bool]) -> None:
     item._traceback_filter = traceback_filter  # type: ignore[method-assign]
 
 
+def shorten_tracebacks(item: pytest.Item) -> None:
+    """Show one line of each frame, and not its whole function, unless --tb asks for a style."""
+    if item.config.getoption("tbstyle", "auto") == "auto":
+        item.repr_failure = functools.partial(item._repr_failure_py, style="short")  # type: ignore[method-assign]
+
+
 def hide_percentage(reporter: pytest.TerminalReporter) -> None:
     """Print no progress, such as `[ 50%]`, at the ends of lines."""
     reporter._show_progress_info = False
@@ -155,7 +162,7 @@ def replace_last_line(reporter: pytest.TerminalReporter, show: Callable[[], None
 
 
 def count_in_last_line(reporter: pytest.TerminalReporter, words: str, things: Sequence[object]) -> None:
-    """Add the number of these things to pytest's last line, as in "5 passed, 2 got a warning"."""
+    """Add the number of these things to pytest's last line, as in "5 passed, 2 with a lab warning"."""
     reporter._add_stats(words, things)
 
 

@@ -33,7 +33,7 @@ from labrun.hunt.steps import Scenario, Step
 from labrun.items import RUNNER
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.record import Record, cause_of
+from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
 from labrun.trials.virtual_time import Window
@@ -48,9 +48,9 @@ MAX_STACK = 5  # lines
 
 
 class HuntFailure(Exception):
-    """A hunt has found a failure, and has its cause. `stack` has the solution's lines that raised, innermost first."""
+    """A hunt has found a failure, and has its cause. `details` are further lines of its message."""
 
-    def __init__(self, found: Found, stack: Sequence[str] = ()) -> None:
+    def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
         where = "in the scenario that failed in the last hunt"
         if found.number:
             where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
@@ -60,8 +60,8 @@ class HuntFailure(Exception):
             where += ", until the time for shrinking was over"
         if found.origin:
             where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
-        raised = "".join(f"\n  {line}" for line in stack)
-        super().__init__(f"{found.outcome.message}{raised}\n\n{where}")
+        below = "".join(f"\n  {line}" for line in details)
+        super().__init__(f"{found.outcome.message}{below}\n\n{where}")
         assert found.outcome.kind is not None
         self.cause = found.outcome.kind[0]
 
@@ -129,7 +129,7 @@ class HuntRunner(ItemRunner):
         if found:
             self._save(found)
             self._repeat_with_journal(found.outcome)
-            raise HuntFailure(found, self._stack_of_error())
+            raise HuntFailure(found, self._stack_of_error() or self._rest_of_message())
         self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
@@ -163,6 +163,11 @@ class HuntRunner(ItemRunner):
                 self.execution.run()
         except Exception as e:
             self._error = e
+
+    def _rest_of_message(self) -> list[str]:
+        if self._error is None:
+            return []
+        return facts_of(self._error).removeprefix(message_of(self._error).rstrip("\n")).lstrip(":\n ").splitlines()
 
     def _stack_of_error(self) -> list[str]:
         """Describe the solution's lines in the traceback of an exception that has ended the scenario or a thread."""

@@ -22,6 +22,7 @@ from typing import Any
 import pytest
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrpc.harness.stacks.thread_report import describe_deadlock
 from labrpc.harness.wording import cut, shown
 from labrun.catalog.record import Piece
 from labrun.code_origin import is_library
@@ -32,6 +33,7 @@ from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_t
 from labrun.items import interrupted_trials, time_limit
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
+from labrun.items.shared_folder import share, shared_folder
 from labrun.items.trial_report import TrialReport
 from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
@@ -41,14 +43,14 @@ from labrun.trial_id import TrialId
 from labrun.trials.busy_machine import TooBusy
 from labrun.trials.evidence import explain, has_facts
 from labrun.trials.real_time import RealTrial
+from labrun.trials.similar_failure import symptom_of, with_facts_of_similar
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labrun.trials.which_half import TRIALS, compare_pieces
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_trial import failure_of
 from labrun.watchers.polling import Polling, find_polling
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
-from labsim.scheduler.thread_exit import untraced
 from labwatch.findings.explanation import Explanation
 
 __tracebackhide__ = True
@@ -57,7 +59,11 @@ MAX_OUTPUT = 20_000  # characters in each section of captured output
 MAX_WARNINGS = 10  # in a trial's record
 MAX_BUSY_RUNS = 3  # how often a trial runs again
 RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
+EDITORS = ("no_summary", "xmlpath")  # pytest's options with which a program shows each failure by itself
 
+RECORDED = pytest.StashKey[
+    dict[object, tuple[str, str]]
+]()  # by symptom: the first test that showed it, and its mistake
 FAILURES = pytest.StashKey[Counter[Kind]]()  # how many failures of each kind this process has seen
 
 
@@ -90,6 +96,7 @@ class ItemRunner(ABC):
         failed = error is not None  # not `bool(error)`: a solution's exception may define `__bool__`
         rules = self.rules(failed=failed)
         explanation = self.explain(error) if failed else Explanation()
+        has_lines = explanation.code or explanation.fact_seed is not None  # or virtual time has none either
         return Record(
             nodeid=report.nodeid,
             test=self.node.test,
@@ -100,9 +107,12 @@ class ItemRunner(ABC):
             outcome="failed" if failed else "passed",
             cause=cause_of(error) if error is not None else "",
             message=message_of(error) if error is not None else "",
-            facts=explanation.facts or self._how_to_get_facts(error),
+            facts=explanation.facts or (() if has_lines else self._how_to_get_facts(error)),
             fact_ranks=explanation.fact_ranks,
+            fact_code=explanation.fact_code,
+            fact_seed=explanation.fact_seed,
             causes=explanation.causes,
+            code=explanation.code,
             mistake=explanation.mistake,
             broken=tuple(shown(broken.message) for broken in rules.broken) if rules else (),
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
@@ -130,9 +140,10 @@ class ItemRunner(ABC):
         TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
 
     def report_ctrl_c(self, error: KeyboardInterrupt) -> None:
-        """Leave the views of the running trial that the user has asked for, such as its picture, for the terminal."""
+        """Leave a deadlock of the running trial for the terminal, and the views that the user has asked for."""
         config, s = self.item.config, self.settings
-        if self.execution.journal is None or not (s.picture or s.columns or s.watch):
+        deadlock = describe_deadlock(self.execution.trial.threads) if self.execution.trial else ""
+        if not deadlock and (self.execution.journal is None or not (s.picture or s.columns or s.watch)):
             return
         record = Record(
             nodeid=self.item.nodeid,
@@ -142,6 +153,7 @@ class ItemRunner(ABC):
             mode=s.mode,
             outcome="failed",
             message="interrupted by Ctrl-C",
+            causes=(shown(deadlock),),
             repeat=repeat_command(config, s, self.node),
         )
         interrupted_trials.save(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
@@ -200,8 +212,10 @@ class LabTestRunner(ItemRunner):
             run_settings = hunt_test_settings(run_settings, hunt_marker)
         super().__init__(item, trial_of(item), run_settings)
         pytest_internals.hide_frames(item, is_library)
+        pytest_internals.shorten_tracebacks(item)
         solutions = run_settings.solutions.of(lab_of_test(item.path, item.originalname, [self.node.part]))
         self.execution = self._make_execution(solutions, run_settings, self.print_line)
+        self._explanation: Explanation | None = None  # of the failure, if it is known before the report
 
     def _make_execution(self, solutions: Solutions, s: Settings, out: Callable[[str], None]) -> TrialRun:
         what = solutions, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
@@ -279,7 +293,7 @@ class LabTestRunner(ItemRunner):
         if self.execution.findings.busy_loop:
             self.warn("busy loop", shown(self.execution.findings.busy_loop.message(self.execution.source())))
         if self.settings.trials == 1 and any(line.strip().startswith(LAB_WARNING) for line in self.lines):
-            for cause in self.explain().causes:
+            for cause in self.explain().causes[:1]:
                 self.print_line(f"    likely cause: {cause}")
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
@@ -289,8 +303,12 @@ class LabTestRunner(ItemRunner):
     def _may_repeat(self) -> bool:
         """--check and the grader repeat trials themselves, and the servers that a fixture makes cannot start again."""
         makes_servers = self.execution.trial is None and FIXTURE in pytest_internals.fixture_arguments(self.item)
-        is_job = self.item.config.getoption("lab_job", None)
-        return makes_servers and not is_job and self.busy_runs < MAX_BUSY_RUNS
+        return makes_servers and not self._is_job and self.busy_runs < MAX_BUSY_RUNS
+
+    @property
+    def _is_job(self) -> bool:
+        """Whether --check or the grader has started this process."""
+        return bool(self.item.config.getoption("lab_job", None))
 
     def _prepare_repetition(self) -> None:
         self.busy_runs += 1
@@ -363,27 +381,67 @@ class LabTestRunner(ItemRunner):
         elif self.settings.sim and self.execution.trial and cause_of(error) not in COSTLY:  # which takes too long
             if not self.settings.isolate:  # a submission in its own processes may behave differently the second time
                 self._cancel_timeout()
-            self.execution.record_changes(self._lab_test(), error)
+            self._record_once(error)
         if self.settings.which_half and len(self.execution.lab.pieces) > 1 and self.execution.trial and number == 1:
             self._cancel_timeout()
             self.which_half = compare_pieces(
                 self.execution.lab, self._first_failure_of, own=self.execution.solutions.own
             )
 
+    def _record_once(self, error: Exception) -> None:
+        """Repeat the trial with a recording, unless the terminal will only refer to an earlier test's report."""
+        config, run = self.item.config, self.execution
+        has_own_report = report_folder(config) or self._is_job or any(config.getoption(o, None) for o in EDITORS)
+        if has_own_report or self.settings.isolate or self.settings.which_half or run.recording or run.journal is None:
+            run.record_changes(self._lab_test(), error)
+            return
+        found, recorded = self.explain(error), config.stash.setdefault(RECORDED, {})
+        symptom = symptom_of(error), found.mistake
+        if found.mistake and symptom in recorded:
+            test, mistake = recorded[symptom]
+            note = f"this looks like the failure of {test}; run this test alone to see the changes of fields"
+            self._explanation = replace(found, facts=(note,), fact_ranks=(), fact_code=(), mistake=mistake)
+        else:
+            run.record_changes(self._lab_test(), error)
+            self._explanation = self.explain(error)
+            recorded[symptom] = self.node.test, self._explanation.mistake
+
+    def explain(self, error: BaseException | None = None) -> Explanation:
+        found = self._explanation or super().explain(error)
+        if error is None or not self._may_try_virtual_time(error) or not _is_first_failure(self.item):
+            return found
+        self._cancel_timeout()
+        trials = self._virtual_trials(self.execution.solutions)
+        return with_facts_of_similar(found, error, self._lab_test(), trials)
+
+    def _may_try_virtual_time(self, error: BaseException) -> bool:
+        """Simulating a flood of messages or a busy loop would take long, and a deadlock has its lines already."""
+        s, run = self.settings, self.execution
+        if s.sim or s.isolate or self._is_job or run.journal is None or run.journal.dropped or run.findings.busy_loop:
+            return False
+        return has_facts(error) and run.trial is not None and not describe_deadlock(run.trial.threads)
+
     def _first_failure_of(self, piece: Piece) -> int | None:
         """Run the test with one piece of the user's. Return the first seed that fails, or None."""
+        trials = self._virtual_trials(self.execution.solutions.with_references(but=piece))
+        return next((trial.seed for trial in trials if failure_of(trial, self._lab_test()) is not None), None)
+
+    def _virtual_trials(self, solutions: Solutions) -> Iterator[TrialRun]:
+        """Yield trials of this test that print nothing."""
         s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
         s.paper_rules = "fail" if s.paper else "off"
         s.watch, s.picture = (), False
-        solutions = self.execution.solutions.with_references(but=piece)
         for first in range(s.seeds.first, s.seeds.first + TRIALS):
-            execution = self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
-            try:
-                with no_output(), untraced():
-                    execution.run(self._lab_test())
-            except Exception:
-                return execution.seed
-        return None
+            yield self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
+
+
+def _is_first_failure(item: pytest.Item) -> bool:
+    """Note a failure for all processes of the run. Return whether it comes first so far in the order of collection."""
+    place = item.session.items.index(item)
+    if any(int(file.stem) <= place for file in shared_folder(item.config).glob("*.failed")):
+        return False
+    share(item.config, f"{place}.failed")
+    return True
 
 
 def _option_that_started(config: pytest.Config) -> str:

@@ -25,6 +25,6 @@ def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
     passed = [record for record in records if record.passed]
     kinds = {
         "broke a rule of the paper": [record for record in passed if record.broken],
-        "got a warning": [record for record in passed if record.printed_warnings and not record.broken],
+        "with a lab warning": [record for record in passed if record.printed_warnings and not record.broken],
     }
     return {words: found for words, found in kinds.items() if found}

@@ -9,6 +9,7 @@ import shutil
 import sys
 import webbrowser
 from collections.abc import Generator, Iterator
+from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -22,7 +23,7 @@ from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items import interrupted_trials
-from labrun.items.failure_text import LIKELY_CAUSES, REPEAT_WITH, FailureTexts
+from labrun.items.failure_text import FailureTexts, Section, explanation_of, is_explanation
 from labrun.items.identities import Selection, open_channel
 from labrun.items.inspection_summary import INSPECTION_TITLE, inspection_lines
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
@@ -54,8 +55,6 @@ class Terminal:
         self._failure_texts = FailureTexts()
         self._undecided: dict[Key, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
-        self._mistakes = Mistakes()
-        self._first_tests: dict[object, str] = {}  # by mistake: the test whose failure was shown first
         self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
@@ -178,7 +177,7 @@ class Terminal:
             for line in record.lines:
                 self.show(line, report.nodeid)
         if hasattr(report, "lab_watched") and not (report.failed and self._prints_sections):
-            self._show_watched(report)
+            self._show_sections(report.lab_watched, report.nodeid)
         if not report.failed:
             return
         no_summary = self.config.getoption("no_summary", False)
@@ -186,22 +185,15 @@ class Terminal:
             return
         self._shown_kinds.add(record.kind)
         self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
-        self._mistakes.add(record)
-        first_test = self._first_tests.setdefault(self._mistakes.key(record), record.test)
-        details = [*(f"  {fact}" for fact in record.facts), *(f"likely cause: {cause}" for cause in record.causes)]
-        if no_summary:  # editors show each test's lines apart from the others
-            details.append(f"repeat with: {record.repeat}")
-        elif details and first_test != record.test:
-            details = [f"{SAME_MISTAKE} as in {first_test}"]
-        for line in [record.message, *details]:
-            self._write(self._wrapped(f"    {line}"), report.nodeid)
+        self._write(self._wrapped(f"    {record.message}"), report.nodeid)
+        if no_summary:  # no report follows, and editors show each test's lines apart from the others
+            self._show_sections(explanation_of(record), report.nodeid)
 
-    def _show_watched(self, report: pytest.TestReport) -> None:
-        """Print the output of --watch, which a failure's report would have among its sections."""
-        for title, text in self._formatted(report.lab_watched):
-            self._write(f"{f' {title} ':-^{terminal_width(self.config)}}\n{text}", report.nodeid)
+    def _show_sections(self, sections: list[Section], nodeid: str) -> None:
+        for title, text in self._formatted(sections):
+            self._write(f"{f' {title} ':-^{terminal_width(self.config)}}\n{text}", nodeid)
 
-    def _formatted(self, sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
+    def _formatted(self, sections: list[Section]) -> list[Section]:
         """Wrap and colour the sections of a report, as far as the output allows it."""
         from labrun.items.trial_report import colour_columns, wrap_sections  # not above: it imports the whole lab
 
@@ -248,7 +240,9 @@ class Terminal:
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
             if s and self.records:
                 shown = changed_reports.enter_context(_one_report_of_each_mistake(reporter, s, self._selected))
-                self._format_reports(reporter, shown, screen)
+                if first and screen:
+                    first.sections = [*filterfalse(is_explanation, first.sections), *screen.omitted]
+                self._format_reports(reporter, shown)
             yield
         if self.records:
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
@@ -268,14 +262,20 @@ class Terminal:
         for words, records in counts_for_last_line(self.records).items():
             pytest_internals.count_in_last_line(reporter, words, records)
         if first and screen:
-            _show_failure(reporter, first.lab, screen)
+            reporter.write_sep("=", f"lab: first failure, {first.lab.test}")
+            for line in screen.message:
+                reporter.write_line(line, red=True, bold=True)
+            self._write_sections(reporter, screen.sections)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
-            for title, text in self._formatted(trial.sections):
-                reporter.write_sep("-", title)
-                reporter.write_line(text)
+            self._write_sections(reporter, trial.sections)
         for line in picture:
             reporter.write_line(line)
+
+    def _write_sections(self, reporter: pytest.TerminalReporter, sections: list[Section]) -> None:
+        for title, text in self._formatted(sections):
+            reporter.write_sep("-", title)
+            reporter.write_line(text)
 
     def _first_failure(self, reporter: pytest.TerminalReporter) -> pytest.TestReport | None:
         """Return the first failed trial in the order of collection, or None with --tb=no.
@@ -295,19 +295,12 @@ class Terminal:
         height -= ROWS_OF_STOP if self.config.option.maxfail else 0
         return fit_failure(report.lab, getattr(report, "lab_message", report.lab.message), width, height)
 
-    def _format_reports(
-        self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport], screen: LastScreen | None
-    ) -> None:
-        """Wrap and colour the reports and warnings of lab tests that pytest is about to print.
-
-        In a terminal, a single report omits the end that the last screen would repeat just below it.
-        """
-        width, repeated = terminal_width(self.config), []
-        if self._is_terminal and screen and len(shown) == 1 and get_settings(self.config).trials == 1:
-            repeated = [REPEAT_WITH, LIKELY_CAUSES] if screen.has_all_causes else [REPEAT_WITH]
+    def _format_reports(self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport]) -> None:
+        """Wrap and colour the reports and warnings of lab tests that pytest is about to print."""
+        width = terminal_width(self.config)
         for report in shown:
             if hasattr(report, "lab"):
-                report.sections = self._formatted([s for s in report.sections if s[0] not in repeated])
+                report.sections = self._formatted(report.sections)
                 report.longrepr = wrap_traceback(report.longrepr, width) if self._is_terminal else report.longrepr
         for warning in reporter.stats.get("warnings", []):
             if self._is_terminal and warning.nodeid in self._selected.by_nodeid:
@@ -334,19 +327,6 @@ class Terminal:
         picture = ((report_folder(self.config) or Path()) / name).resolve()
         opened = _has_display() and webbrowser.open(picture.as_uri())
         return f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}"
-
-
-def _show_failure(reporter: pytest.TerminalReporter, record: Record, screen: LastScreen) -> None:
-    omitted = " (likely causes above)" if not (screen.causes or screen.has_all_causes) else ""
-    reporter.write_sep("=", f"lab: first failure, {record.test}{omitted}")
-    for line in screen.message:
-        reporter.write_line(line, red=True, bold=True)
-    for line in screen.facts:
-        reporter.write_line(line)
-    for title, lines in ((LIKELY_CAUSES, screen.causes), (REPEAT_WITH, [record.repeat])):
-        if lines:
-            reporter.write_sep("-", title)
-            reporter.write_line("\n".join(lines))
 
 
 @contextlib.contextmanager

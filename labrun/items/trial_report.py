@@ -17,7 +17,7 @@ import pytest
 from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
-from labrun.items.failure_text import FACTS, LIKELY_CAUSES, REPEAT_WITH
+from labrun.items.failure_text import Section, explanation_of, is_explanation
 from labrun.items.interrupted_trials import InterruptedTrial
 from labrun.items.wrapping import wrap
 from labrun.lab_files import has_references
@@ -44,8 +44,6 @@ MAX_COMPARED = 10  # lines of a log
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
 COLUMN_WIDTH = 40  # characters for each server in a text file
-
-Section = tuple[str, str]  # title and text
 
 
 class TrialReport:
@@ -89,7 +87,7 @@ class TrialReport:
         text = facts_of(self._error) if self._error is not None else ""
         if self._record.story:  # the second paragraph describes the hunt, and would separate the message from its facts
             text = text.partition("\n\n")[0]
-        return text if text.startswith(message) else "\n".join([message, *text.split("\n")[1:]])
+        return text if text.startswith(message.removesuffix("\n")) else "\n".join([message, *text.split("\n")[1:]])
 
     def after_ctrl_c(self) -> InterruptedTrial:
         """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
@@ -99,7 +97,7 @@ class TrialReport:
             (WATCHED, self._watched_fields),
             (COLUMNS, self._columns()),
             ("no picture", self._picture_error),
-            (REPEAT_WITH, self._record.repeat),
+            *explanation_of(self._record),
         ]
         return InterruptedTrial(
             self._record.test, self._record.seed, [s for s in sections if s[1]], self._record.picture
@@ -208,7 +206,6 @@ class TrialReport:
         shared_state = shared(self._solutions.base, only_used=not self._settings.isolate)
         run_scenario = shell.join(["pytest", "test_scenario.py", *self._settings.repeatable])
         return [
-            (FACTS, "\n".join(record.facts)),
             (f"{SCENARIO}, and run: {run_scenario}", record.story),  # only after a hunt
             ("the test so far", "\n".join(self._events())),
             ("no journal", self._journal_error),
@@ -220,19 +217,18 @@ class TrialReport:
             ("state that servers share without --isolate", "\n".join(shared_state)),
             ("picture", str(picture)),
             ("no picture", self._picture_error),
-            (LIKELY_CAUSES, "\n".join(record.causes)),
             ("which half?", self._which_half_advice()),
-            (REPEAT_WITH, record.repeat),
+            *explanation_of(record),
         ]
 
     def _events(self) -> list[str]:
-        """Return the test's steps until it ended, and its threads' positions if one waited for a lock or hung."""
+        """Return the test's steps until it failed, and its threads' positions if one waited for a lock or hung."""
         events = self._trial.events if self._trial else []
         end = next((n for n, step in enumerate(events, 1) if step.kind == "end"), len(events))
         threads = [step for step in events[end:] if step.kind == "thread"]
         steps: list[str] = [*events[:end]] if self._settings.columns else shorten_log(events[:end])
         if threads and (self._record.cause in HANGS or any("waiting for" in line for line in threads)):
-            return [*steps[:-1], f"{steps[-1]}; its threads are", *threads]
+            return [*steps, "the threads at the end:", *threads]
         return steps
 
     def _rule_lines(self) -> list[str]:
@@ -311,7 +307,9 @@ def colour_columns(sections: Sequence[Section]) -> list[Section]:
 def wrap_sections(sections: Sequence[Section], width: int) -> list[Section]:
     """Wrap the lab's sentences for a terminal. Code, columns and the solution's output keep their lines."""
     return [
-        (title, text if title.startswith((SCENARIO, COLUMNS, "Captured", "picture")) else "\n".join(wrap(text, width)))
+        (title, text)
+        if title.startswith((SCENARIO, COLUMNS, "Captured", "picture"))
+        else (title, "\n".join(wrap(text, width, "  " if is_explanation((title, text)) else None)))
         for title, text in sections
     ]
 

@@ -10,7 +10,7 @@ import re
 import textwrap
 from typing import Any
 
-_COMMAND = re.compile(r"\s*(repeat with: |Am I done\? Run: )?pytest ")
+_COMMAND = re.compile(r"\s*(repeat with: |Am I done\? Run: )?pytest | +(\S+:)?\d+ \| ")  # or a line of code
 _MARGIN = re.compile(r"\s*\d+\.\d{3} s  |\s*")  # a time at the left of a line, or its indentation
 _UNIT = re.compile(r"(?<=\d) (?=m?s\b)")  # the space in "1.5 s"
 _GLUE = "\0"  # replaces a space at which no line may end

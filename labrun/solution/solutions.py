@@ -10,6 +10,7 @@ from typing import Any
 
 from labrun.catalog import LABS
 from labrun.catalog.record import Lab, Piece
+from labrun.lab_files import has_references
 from labrun.solution.locate import Solution, find
 
 
@@ -51,6 +52,11 @@ class Solutions:
     def own(self) -> list[Piece]:
         """The pieces whose solutions do not have the place of the lab's own."""
         return [solution.piece for solution in self if not self.is_reference(solution)]
+
+    @property
+    def trusts_base(self) -> bool:
+        """Whether the user's pieces run on the lab's reference solution of the first piece."""
+        return bool(self.own) and self.is_reference(self.base) and has_references()
 
     def with_references(self, *, but: Piece) -> Solutions:
         """Replace all solutions but one by the lab's own. Raises SolutionError if one is missing."""

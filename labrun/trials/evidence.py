@@ -5,17 +5,20 @@ The detectors are imported when they are needed, because passing trials do witho
 
 from __future__ import annotations
 
+import re
 import traceback
 import warnings
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import kind_of
 from labrpc.harness.stacks.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of
+from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.explanation import Explanation, no_cause, no_facts
@@ -50,11 +53,28 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         line = trial.evidence.error.line
         found = replace(found, mistake=f"exception at {line}" if line else "")
     if not run.is_repeatable:
-        found = replace(found, facts=(NOT_REPEATABLE,))
+        found = replace(found, facts=(NOT_REPEATABLE,), fact_code=())
     elif run.recording and run.recording.error and has_facts(error):
-        found = replace(found, facts=(no_facts(run.recording.error),))
-    facts, causes = tuple(map(shown, found.facts)), tuple(map(shown, found.causes))
-    return replace(found, facts=facts, causes=causes, mistake=shown(found.mistake))
+        found = replace(found, facts=(no_facts(run.recording.error),), fact_code=())
+    facts, causes = shown_facts(found.facts, run.journal), tuple(map(shown, found.causes))
+    return replace(
+        found,
+        facts=facts,
+        causes=causes,
+        fact_code=tuple(map(shown, found.fact_code)),
+        code=shown(found.code),
+        mistake=shown(found.mistake),
+    )
+
+
+def shown_facts(facts: Iterable[str], journal: Journal) -> tuple[str, ...]:
+    """Sanitize facts, and write the readings of the simulated clocks as times of the trial."""
+
+    def as_time(number: re.Match[str]) -> str:
+        times = (float(number[0]) - start - journal.origin for start in CLOCK_STARTS)
+        return next((f"<time {abs(time):.3f} s>" for time in times if -0.001 < time < 2 * TIME_LIMIT), number[0])
+
+    return tuple(shown(re.sub(r"\b\d{5,}\.\d{3}\b", as_time, fact)) for fact in facts)
 
 
 def shows(run: TrialRun, kind: str) -> bool:
@@ -94,9 +114,9 @@ def _evidence(
         ],
         complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
         durable=run.is_durable,
-        holds_messages=run.trial is not None and any(step.kind == "hold" for step in run.trial.events),
         has_busy_loop=run.findings.busy_loop is not None,
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
+        trusts_base=run.solutions.trusts_base,
         harness=run.trial,
     )
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import shown
 from labrun.record import WordedFinding
-from labrun.trials.evidence import examined_trial, has_facts
+from labrun.trials.evidence import examined_trial, has_facts, shown_facts
 from labrun.trials.trial_run import LabTest, TrialRun
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import as_lines
@@ -66,5 +66,5 @@ def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
         "proved" if finding.certainty == "proved" else "warning",
         shown(str(finding.blamed or "")),
         shown(word(finding, trial)),
-        tuple(map(shown, as_lines(locate(finding, trial)))),
+        shown_facts(as_lines(locate(finding, trial)), trial.evidence.journal),
     )

@@ -65,13 +65,7 @@ class WorldTrial(TrialRun):
     def _repeat(self, test: LabTest, failure: Exception | None, **options: Any) -> None:
         """Repeat the trial without output. If it ends in the same way, keep its journal and its recording."""
         again = replace(self, out=lambda line: None, keep_journal=True, is_repetition=True, **options)
-        ended: Exception | None = None
-        try:
-            with no_output(), untraced():  # a debugger has stopped at its breakpoints already
-                again.run(test)
-        except Exception as e:
-            ended = e
-        first, second = self._ending(failure), again._ending(ended)
+        first, second = self._ending(failure), again._ending(failure_of(again, test))
         self.is_repeatable = first == second
         if self.is_repeatable:
             self.recording = again.recording
@@ -91,6 +85,16 @@ class WorldTrial(TrialRun):
         message = re.sub(r"0x[0-9a-f]+|\b[0-9a-f]{5,}\b", "...", message_of(failure)) if failure else ""
         figures = f", after {self.trial.figures}" if self.trial else ""
         return f"{cause_of(failure)}: {message}{figures}" if failure else f"a pass{figures}"
+
+
+def failure_of(trial: TrialRun, test: LabTest) -> Exception | None:
+    """Run a trial without output, and return what it raises."""
+    try:
+        with no_output(), untraced():  # a debugger has stopped at its breakpoints already
+            trial.run(test)
+    except Exception as e:
+        return e
+    return None
 
 
 @contextmanager

@@ -4,31 +4,22 @@ from __future__ import annotations
 
 import ast
 import functools
+import itertools
 from collections import defaultdict
 from collections.abc import Callable, Container, Mapping
-from dataclasses import dataclass
 from types import FrameType
 
 from labrpc.harness.stacks.threads import Stacks, function_of
 from labrun.watchers.frame_copies import drop_copies
 from labsim.scheduler.wait_sampler import Blocked
-from labwatch.source import Source
-from labwatch.state.dry_run import DryRun
-from labwatch.state.recording import Blockage, Owner, PendingWork, Recording, Wait
+from labwatch.source import Line, Source
+from labwatch.state.recording import Blockage, Owner, Recording, Wait
 
 MIN_WAIT = 0.05  # s; shorter waits matter only if the thread keeps others waiting
 MIN_TIMED_WAIT = 0.2  # s; a loop with a shorter timeout polls
 MAX_BLOCKAGES = 20_000  # of a trial
 AWAITS_SIGNAL = ("Condition.wait", "Condition.wait_for", "Event.wait", "Queue.get", "SimpleQueue.get")
 TAKES_LOCK = ("", "Condition.__enter__", "Condition.wait", "Condition.wait_for")
-
-
-@dataclass
-class _Sleeper:
-    """The last dry run of a thread that waits for a signal."""
-
-    reads: frozenset[str | int]
-    work: PendingWork | None
 
 
 class WaitRecorder:
@@ -43,11 +34,8 @@ class WaitRecorder:
     ) -> None:
         self._recording, self._waits, self._source, self._owner_of = recording, recording.waits, source, owner_of
         self._is_solution = functools.cache(is_solution)
-        self._dry_run = DryRun(source, self._is_solution)
         self._known: dict[Blocked, Wait | None] = {}  # None for a wait that does not matter
-        self._sleepers: dict[Wait, _Sleeper] = {}
         self._blockages: dict[object, Blockage] = {}  # that last, by the oldest waiter, the holder and its lines
-        self._position = 0  # how many changes the last sample has seen
         self._origin = 0.0
 
     def sample(self, threads: Mapping[int, Blocked], now: float, until: float, origin: float) -> None:
@@ -59,7 +47,9 @@ class WaitRecorder:
             elif origin + until - blocked.since >= (MIN_TIMED_WAIT if blocked.is_timed else MIN_WAIT):
                 self._known[blocked] = self._describe(blocked, () if blocked.awaited else AWAITS_SIGNAL)
         waits = {blocked: wait for blocked, wait in self._known.items() if wait is not None}
-        self._note_sleepers(waits, now, until)
+        for blocked, wait in waits.items():
+            if not (blocked.awaited or blocked.is_timed):
+                self._waits.for_signals[wait] = until
         self._note_blockages(waits, threads, until)
 
     def _describe(self, blocked: Blocked, calls: Container[str] = ()) -> Wait | None:
@@ -74,8 +64,7 @@ class WaitRecorder:
         stack = tuple(self._source.line(f.f_code.co_filename, f.f_lineno, function_of(f).split(".")[-1]) for f in own)
         drop_copies(own[0])
         name = f"{owner} {stack[-1].function}" if owner else thread.name
-        node = self._dry_run.call_at(own[0].f_code, own[0].f_lasti)
-        text = ast.unparse(node.func).replace("self.", "") if node else ""
+        text = self._called_text(own[0], stack[0])
         return Wait(name, thread.ident, stack, call, text, owner, blocked.since - self._origin, blocked.is_timed)
 
     def _split(self, frame: FrameType | None) -> tuple[list[FrameType], FrameType | None]:
@@ -90,36 +79,13 @@ class WaitRecorder:
             frame = frame.f_back
         return own, called
 
-    # --- threads that wait for a signal ---
-
-    def _note_sleepers(self, waits: Mapping[Blocked, Wait], now: float, until: float) -> None:
-        changes, self._position = self._recording.changes[self._position :], len(self._recording.changes)
-        changed = {(change.owner.server, name) for change in changes for name in change.variable}
-        before, self._sleepers = self._sleepers, {}
-        for blocked, wait in waits.items():
-            if wait.owner is None or wait.call not in AWAITS_SIGNAL or blocked.awaited:
-                continue
-            sleeper = before.get(wait)
-            if sleeper is None or any((wait.owner.server, name) in changed for name in sleeper.reads):
-                sleeper = self._wake(blocked, wait, sleeper.work if sleeper else None, now)
-            if sleeper.work is not None:
-                sleeper.work.until = until
-            self._sleepers[wait] = sleeper
-
-    def _wake(self, blocked: Blocked, wait: Wait, work: PendingWork | None, now: float) -> _Sleeper:
-        """Make a dry run. `work` is the result of the last one."""
-        own, called = self._split(blocked.state.frame)
-        predicate = called.f_locals["predicate"] if called and wait.call == "Condition.wait_for" else None
-        prediction = self._dry_run.wake(own, predicate)
-        drop_copies(called)
-        path = [each[:2] for each in prediction.branches]
-        if prediction.waits_again:
-            self._waits.idle_paths.setdefault(wait.line, set()).update(path)
-        if not prediction.has_work:
-            work = None
-        elif work is None or [each[:2] for each in work.branches] != path:
-            self._waits.pending.append(work := PendingWork(wait, prediction.branches, self._position, now, now))
-        return _Sleeper(prediction.reads, work)
+    def _called_text(self, frame: FrameType, line: Line) -> str:
+        """Return the function that a frame is calling, as its line writes it."""
+        _, last_line, _, end = next(itertools.islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))
+        for node in ast.walk(self._source.statement(line) or ast.Pass()):
+            if isinstance(node, ast.Call) and (node.end_lineno, node.end_col_offset) == (last_line, end):
+                return ast.unparse(node.func).replace("self.", "")
+        return ""
 
     # --- threads that wait for a lock, or for the end of a thread ---
 

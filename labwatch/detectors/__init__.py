@@ -8,9 +8,9 @@ from labwatch.detectors import (
     exceptions,
     fields,
     locks,
-    lost_wake_ups,
     pitfalls,
     waiting_loops,
+    waits,
 )
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.finding import Detector, only_if
@@ -34,12 +34,10 @@ DEFECTS: list[Detector[AnyTrial]] = [encoding.reused_reply, encoding.undeclared_
 DISTORTIONS: list[Detector[AnyTrial]] = [
     circumstances.busy_loop,
     circumstances.standstill,
-    circumstances.held_messages,
-    locks.slow_handler,
 ]
 """Circumstances that delay messages. They come before the detectors that would take the delays for mistakes."""
 
-WAITS: list[Detector[AnyTrial]] = [locks.wait_with_lock_held, lost_wake_ups.lost_wake_up]
+WAITS: list[Detector[AnyTrial]] = [locks.wait_with_lock_held]
 """The waits that stop a server. They come before a lab's symptoms, which they explain."""
 
 WAITING_LOOPS: list[Detector[AnyTrial]] = [waiting_loops.loop_joins_call, waiting_loops.loop_waits_in_call]
@@ -55,8 +53,9 @@ DETECTORS: list[Detector[AnyTrial]] = [
     *DISTORTIONS,
     *WAITS,
     *WAITING_LOOPS,
+    waits.waiting_threads,
     fields.last_changes,
 ]
 
-INSPECTIONS: list[Detector[AnyTrial]] = [locks.server_stays_locked, lost_wake_ups.long_lost_wake_up]
+INSPECTIONS: list[Detector[AnyTrial]] = [locks.server_stays_locked]
 """The detectors of --inspect, which also get trials that have passed. They yield proved findings and warnings."""

@@ -9,7 +9,7 @@ from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, HINT, SYMPTOM, TIMING, WARNING, Family, Finding, detects
+from labwatch.findings.finding import CONTEXT, HINT, SYMPTOM, WARNING, Family, Finding, detects
 from labwatch.findings.state_index import StateIndex
 
 LONG_STANDSTILL = 0.3  # s
@@ -22,20 +22,14 @@ def incomplete_journal(trial: AnyTrial) -> Iterator[Finding]:
         yield Finding()
 
 
-@detects("standstill", CONTEXT, explains=(WARNING, SYMPTOM, TIMING, HINT))
+@detects("standstill", CONTEXT, explains=(WARNING, SYMPTOM, HINT))
 def standstill(trial: AnyTrial) -> Iterator[Finding]:
     """While the machine does not let a process run, its servers look like ones that do not react."""
     if any(end - begin >= LONG_STANDSTILL for begin, end in trial.evidence.standstills if 0 <= begin < trial.end):
         yield Finding()
 
 
-@detects("held messages", CONTEXT, explains=(TIMING,))
-def held_messages(trial: AnyTrial) -> Iterator[Finding]:
-    if trial.evidence.holds_messages:
-        yield Finding()
-
-
-@detects("busy loop", CONTEXT, explains=(TIMING, "waits for a Call"))
+@detects("busy loop", CONTEXT, explains=("waits for a Call",))
 def busy_loop(trial: AnyTrial) -> Iterator[Finding]:
     """A loop never waits. If a call into the solution does not return, the loop holds the lock."""
     if trial.evidence.has_busy_loop:

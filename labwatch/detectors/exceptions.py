@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from labrpc.harness.wording import joined
 from labwatch import journal as j
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
-from labwatch.findings.finding import CONTEXT, STALL, TIMING, Finding, detects
+from labwatch.findings.finding import CONTEXT, STALL, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
+from labwatch.source import Line, Source
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import Object, Value, value_text
@@ -19,17 +22,32 @@ MAX_LINES = 3  # the failing line and its callers, whose fields count as used
 MAX_FIELDS_TEXT = 300  # characters
 
 
-@detects("exception", CONTEXT, explains=(TIMING,))
+@detects("exception", CONTEXT)
 def exception(trial: AnyTrial) -> Iterator[Finding]:
     """A line of the solution has raised the exception that ended the trial. The failure's message shows it."""
-    error, state = trial.evidence.error, trial.state
-    if error and state and state.recording.raised:
-        yield Finding(facts=list(_state_at(state, state.recording.raised, error.text)), explains=(STALL,))
-    elif error and error.line and trial.evidence.source.has_file(error.line.file):
-        yield Finding()
-    elif error and (died := next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)):
-        # An isolated server has no traceback here, and a grader's feedback has only the first line of the message.
-        yield Finding(f"the exception was raised {died.where}")
+    error, state, source = trial.evidence.error, trial.state, trial.evidence.source
+    died = next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)
+    line = error.line if error and error.line and source.has_file(error.line.file) else None
+    raised = state.recording.raised if state else None
+    if error is None or trial.evidence.failure == "no return" or not (line or died or raised):
+        return
+    starts = _starts_of_thread(source, died) if died else []
+    start = f"was started at {joined(starts[:MAX_LINES], 'or')}" if starts else ""
+    where = f"at {line}, in {line.function}" if line else died and died.where  # isolated servers send no traceback
+    said, question = f"the exception was raised {where}{start and f'; its thread {start}'}" if where else "", ""
+    if start and line is None and "argument after * must be an iterable" in error.text:
+        said = f"the thread {start}"
+        question = "is `args` a tuple? With one argument it needs a comma, as in `args=(peer,)`"
+    facts = list(_state_at(state, raised, error.text)) if state and raised else []
+    yield Finding(said, question, facts=facts, quoted=line or source.first(starts), explains=(STALL,))
+
+
+def _starts_of_thread(source: Source, died: j.Died) -> list[Line]:
+    """The lines that pass a thread's function on. Python names a thread after its function, as most solutions do."""
+    names = {function.name for function, _ in source.functions(*re.findall(r"\w+", died.thread))}
+    calls = source.executed(ast.Call)
+    passed = ((value, line) for call, line in calls for value in (*call.args, *(k.value for k in call.keywords)))
+    return list(dict.fromkeys(line for value, line in passed if ast.unparse(value).rpartition(".")[2] in names))
 
 
 def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fact]:

@@ -6,6 +6,7 @@ import linecache
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from itertools import takewhile
 from typing import Any
 
 from labrpc.harness.stacks.threads import ThreadFacts
@@ -27,7 +28,7 @@ from labwatch.detectors.waits import (
 )
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, DEFECT, SYMPTOM, TIMING, Finding, detects
+from labwatch.findings.finding import DEFECT, SYMPTOM, Finding, detects
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.state.recording import Blockage, Wait
@@ -82,11 +83,16 @@ def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
 @detects("lock taken twice", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
 def lock_taken_twice(trial: AnyTrial) -> Iterator[Finding]:
     """A thread waits for a lock in the body of a `with` of the same lock."""
+    source = trial.evidence.source
     for own in trial.evidence.self_deadlocks:
+        stack = next((thread.stack for thread in trial.evidence.threads if thread.name == own.thread), ())
+        lines = [source.line(place.file, place.line, place.function) for place in stack if source.has_file(place.file)]
+        between = list(takewhile(own.held_at.__ne__, lines[1:])) if own.held_at in lines[1:] else []
         yield Finding(
             f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: "
             f"{own.held_at.function} took it, and is at {own.held_at}",
-            blamed=own.at if trial.evidence.source.has_run(own.at) else None,
+            places=between,
+            quoted=[*between, own.held_at][0],
         )
 
 
@@ -204,13 +210,6 @@ def _is_blocked(thread: ThreadFacts) -> bool:
 def line_of(trial: AnyTrial, thread: ThreadFacts) -> Line:
     place = thread.stack[0]
     return trial.source.line(place.file, place.line, place.function)
-
-
-@detects("slow handler", CONTEXT, explains=(TIMING,))
-def slow_handler(trial: AnyTrial) -> Iterator[Finding]:
-    """A handler has waited, so the times between messages do not show which timeouts the solution has."""
-    if slow_requests(trial):
-        yield Finding()
 
 
 def slow_requests(trial: AnyTrial, seconds: float = SLOW_HANDLER) -> list[Call]:

@@ -19,17 +19,19 @@ MAX_ROUND = 0.02  # s between the first and the last request of a round
 
 @detects("lost reply", PITFALL)
 def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
-    """All replies of a method arrived empty, and its handler returns its reply or assigns a new one."""
+    """All replies of a method were empty or refused, and its handler returns its reply or assigns a new one."""
     replies: dict[str, list[bytes]] = defaultdict(list)
     for call in trial.calls.values():
         if call.delivered and sent_fields(call.sent.request.reply_type):
             replies[call.sent.method_name].append(call.delivered.reply)
     for name, of_method in replies.items():
         for line, action in code_patterns.lost_replies(trial.source, name):
-            if not any(map(labgob.decode_plain, set(of_method))):
+            values = [value for reply in set(of_method) for value in labgob.decode_plain(reply).values()]
+            calls = (call for call in trial.calls.values() if call.delivered and call.sent.method_name == name)
+            if not values or (action.startswith("assigns") and all(map(trial.is_refusal, calls))):
                 yield Finding(
                     f"{name} {action} at {line}, which the caller never sees, and its {len(of_method)} replies arrived "
-                    "empty: set the fields of the reply that the handler receives",
+                    f"{'as refusals' if values else 'empty'}: set the fields of the reply that the handler receives",
                     blamed=line,
                 )
 

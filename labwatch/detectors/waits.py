@@ -1,16 +1,18 @@
-"""Limits, periods and phrases that the detectors of waits share: `locks`, `lost_wake_ups` and `waiting_loops`."""
+"""Limits, periods and phrases about waiting threads, for `locks`, `waiting_loops` and the labs' stages."""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, SYMPTOM, TIMING, WARNING
+from labwatch.findings.finding import CONTEXT, STALL, SYMPTOM, WARNING, Finding, detects
 from labwatch.findings.state_index import StateIndex
+from labwatch.source import Line
+from labwatch.source.call_graph import CallGraph
 from labwatch.state.recording import Blockage, Owner, Wait
 
 LATELY = 10.0  # s before a failure, in which a wait may have caused it
@@ -19,7 +21,8 @@ OVERDUE = 0.3  # s after which undone work may have caused a failure
 MAX_SAMPLE_AGE = 0.1  # s
 
 STALLS = ("", "no return", "no progress", "duty", "too slow")  # the kinds of failures that a wait can cause
-ALL_DELAYS = (WARNING, SYMPTOM, TIMING, STALL)  # while threads wait for each other, nothing else can work
+SIGNALS = {"Event": "set()", "Condition": "notify", "Queue": "put", "SimpleQueue": "put"}  # that end a wait
+ALL_DELAYS = (WARNING, SYMPTOM, STALL)  # while threads wait for each other, nothing else can work
 
 
 def has_stalled(trial: AnyTrial) -> bool:
@@ -72,3 +75,48 @@ def is_in_loop(wait: Wait, state: StateIndex[Any]) -> bool:
     """Whether the outermost function of a thread waits in a `while`, as a server's own threads do."""
     statement = state.source.statement(wait.stack[-1])
     return statement is not None and any(isinstance(node, ast.While) for node in state.source.around(statement))
+
+
+def waits_for_signals(trial: AnyTrial) -> list[Wait]:
+    """The waits in a Condition, an Event or a queue when the test failed. With a recording, only the long ones."""
+    if state := trial.state:
+        periods = state.recording.waits.for_signals.items()
+        return [
+            wait
+            for wait, until in periods
+            if wait.owner and (wait.since or 0.0) < state.end - OVERDUE
+            if lasts(end_of(wait.owner, until, state), state)
+        ]
+    line = trial.evidence.source.line
+    return [
+        Wait(thread.name, 0, stack, thread.call, owner=Owner("server", thread.server, 0))
+        for thread in trial.evidence.threads
+        if thread.server is not None and thread.call.partition(".")[0] in SIGNALS
+        if (stack := tuple(line(at.file, at.line, at.function.rpartition(".")[2]) for at in thread.stack))
+    ]
+
+
+def _signal(wait: Wait) -> str:
+    return SIGNALS.get(wait.call.partition(".")[0], "signal")
+
+
+def describe_sleep(wait: Wait) -> str:
+    unwoken = "" if wait.since is None else f", and no {_signal(wait)} has woken it since {wait.since:.3f} s"
+    return f"a thread of {wait.owner} waits at {wait.line}{unwoken}"
+
+
+def with_waiting_thread(found: Finding, trial: AnyTrial, servers: Container[int], lines: Sequence[Line]) -> Finding:
+    """Add the thread that waits at one of some servers, although its function leads to lines that should have run."""
+    graph = CallGraph(trial.source, "")
+    for wait in waits_for_signals(trial) if found.observation else ():
+        if wait.owner and wait.owner.server in servers and any(graph.way_from(wait.stack[-1], at) for at in lines):
+            return replace(found, observation=f"{found.observation}; {describe_sleep(wait)}")
+    return found
+
+
+@detects("waiting threads", CONTEXT)
+def waiting_threads(trial: AnyTrial) -> Iterator[Finding]:
+    """For a lab without stages: the lines at which threads waited for a signal. They may have had nothing to do."""
+    if trial.state and has_stalled(trial):
+        by_line = {wait.line: wait for wait in sorted(waits_for_signals(trial), key=lambda wait: wait.since or 0.0)}
+        yield Finding(facts=[wait_fact(w, f"began to wait, and no {_signal(w)} woke it") for w in by_line.values()])

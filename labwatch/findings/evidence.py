@@ -30,9 +30,9 @@ class Evidence:
     self_deadlocks: Sequence[SelfDeadlock] = ()
     complaints: Sequence[Complaint] = ()  # of labgob
     durable: bool = False  # whether servers must save their state before they answer
-    holds_messages: bool = False  # whether the test has held messages, as a hunt does
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
+    trusts_base: bool = False  # whether the first piece is the lab's reference solution, below a user's piece
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
     group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)
     events_of_group: Sequence[Event] = ()

@@ -13,6 +13,9 @@ class Explanation:
     causes: tuple[str, ...] = ()  # the most telling one first
     kinds: tuple[str, ...] = ()  # of the causes
     fact_ranks: tuple[int, ...] = ()  # for each fact: 0 for the most telling one, and so on
+    fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
+    code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
+    fact_seed: int | None = None  # if the facts come from another run: its seed
     mistake: str = ""  # the kind and the line of the main finding, which are equal in all failures that it causes
 
 

@@ -6,11 +6,13 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from labrpc.harness.wording import one_line
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Owner
 from labwatch.state.values import ABSENT
 
 MAX_FACTS = 6
+MAX_TEXT = 400  # characters
 
 
 @dataclass(frozen=True)
@@ -24,13 +26,16 @@ class Fact:
     position: float = math.inf  # among the recorded changes, which orders facts of the same time
     heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
     callers: int = 1  # that are named
+    is_earlier: bool = False  # whether it happened at some time before `time`, when the recording began
+    has_code: bool = False  # whether the text quotes its line
 
     @classmethod
     def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
         return cls(origin.time, owner, text, origin.stack)
 
     def __str__(self) -> str:
-        parts = f"{self.time:.3f} s", str(self.owner or ""), self.text, describe_place(self.stack, self.callers)
+        time = f"{'before ' if self.is_earlier else ''}{self.time:.3f} s"
+        parts = time, str(self.owner or ""), one_line(self.text, MAX_TEXT), describe_place(self.stack, self.callers)
         line = "  ".join(filter(None, parts))
         return f"{self.heading}: {line}" if self.heading else line
 

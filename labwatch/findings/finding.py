@@ -1,6 +1,6 @@
 """A finding about a trial, the families of findings, and the detectors that yield them.
 
-    @detects("split votes", TIMING)
+    @detects("split votes", SYMPTOM)
     def split_votes(trial: TrialIndex) -> Iterator[Finding]:
         if ...:
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
@@ -35,20 +35,18 @@ class Family(Enum):
     WRONG_STEP = auto()  # a step that no correct server takes, such as a broken rule
     WARNING = auto()  # safe behaviour with which the servers disturb each other
     SYMPTOM = auto()  # something that should have happened, and did not
-    TIMING = auto()  # a symptom of wrong timeouts
-    STALL = auto()  # the place where the servers stopped making progress
+    STALL = auto()  # the first stage that has not happened. If the symptoms are explained, only its facts are shown
     HINT = auto()  # a remark that explains no failure
 
 
-CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT = Family
+CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STALL, HINT = Family
 
 CONSEQUENCES: dict[Family, Iterable[Family]] = {
     PITFALL: Family,
     DEFECT: (HINT,),
-    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, TIMING, STALL, HINT),
-    WARNING: (TIMING, HINT),
-    SYMPTOM: (SYMPTOM, TIMING, HINT),
-    TIMING: (SYMPTOM, TIMING, HINT),
+    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, STALL, HINT),
+    WARNING: (HINT,),
+    SYMPTOM: (SYMPTOM, HINT),
     STALL: (STALL,),
 }
 """The families that may follow from each finding of a family."""
@@ -72,6 +70,7 @@ class Finding:
     variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first
     places: Sequence[Line | None] = ()  # lines in the functions to look at
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
+    quoted: Line | None = None  # a line whose code the report shows, if none is blamed
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
 
     @property
@@ -117,6 +116,11 @@ def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> 
         return replace(detector, find=lambda model: detector.find(model) if applies(model) else ())
 
     return [restrict(detector) for detector in detectors]
+
+
+def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | None:
+    """Return the finding of the first stage that has not happened. Each stage may rely on those before it."""
+    return next((finding for stage in stages for finding in stage(model)), None)
 
 
 def earliest(*detectors: Detector[Model]) -> Detector[Model]:

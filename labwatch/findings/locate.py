@@ -5,7 +5,7 @@ Each generator yields the most telling facts first, because only a few are shown
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -13,7 +13,7 @@ from labwatch import journal as j
 from labwatch.findings.builders import request_built
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import Finding
+from labwatch.findings.finding import Family, Finding
 from labwatch.findings.senders import busiest_senders
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request, request_fields
 from labwatch.source import Line
@@ -37,12 +37,25 @@ class Action(NamedTuple):
 
 def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
     """Return the finding's own places, or else the handlers in its events and the writers of its main variable."""
-    if finding.places:
+    if finding.places and finding.family is Family.STALL:  # the stage's code should have run, so it may be unused
         return distinct(finding.places)
+    if finding.places:
+        return _having_run(finding.places, trial)
     calls = (trial.calls.get(event.call) for event in reversed(finding.events) if isinstance(event, j.Began | j.Ended))
     handlers = [trial.source.head(call.sent.method_name) for call in calls if call]
     writers = trial.writers(finding.variables[0]) if finding.variables else []
-    return distinct([*handlers, *writers])
+    return _having_run([*handlers, *writers], trial)
+
+
+def _having_run(lines: Iterable[Line | None], trial: AnyTrial) -> list[Line]:
+    """With a recording, leave out the lines of functions that have not run."""
+    source = trial.evidence.source
+
+    def has_run(line: Line) -> bool:
+        statements = [each for function in source.functions_at(line)[:1] for each in function.body]
+        return not statements or any(source.has_run(source.lines[each]) for each in statements if each in source.lines)
+
+    return [line for line in distinct(lines) if trial.state is None or has_run(line)]
 
 
 def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
@@ -82,6 +95,8 @@ def _changes_behind(
     first, context, last = actions[0], actions[1:-1], actions[-1]
     main, others = fields[:1], fields[1:]
     yield from _describe(trial, state, last, fields[0] if fields else ())
+    if isinstance(first.event, j.Applied | j.AppliedSnapshot) and first.owner == last.owner:  # their order is wrong
+        yield from islice(_describe(trial, state, first), 1)
     for action in context:
         yield from _describe(trial, state, action)
         if action.handled:
@@ -90,13 +105,16 @@ def _changes_behind(
     newest = state.last_changes(last.owner, fields, last.time)
     instances = [owner for owner in state.changes if owner[:2] == last.owner[:2]]
     between = [change for owner in instances for change in state.between(owner, main, first.time, last.time)]
-    yield from state.facts(change for change in newest if not is_constant(change))
+    resets = [change for change in between if change.new in (None, -1) and not change.is_initial]
+    decrease = min(filter(_is_decrease, [*newest, *between]), key=state.position.__getitem__, default=None)
+    if decrease and not resets:
+        yield from state.with_reason(decrease, last.time)
+    yield from state.facts([*resets[-1:], *(change for change in newest if not is_constant(change))])
     if newest:
         if newest[0].time < first.time and isinstance(last.event, j.Sent):
             # The first action should have changed the field.
             yield from islice(state.unchanged(last.owner, fields[0], first.time, last.time), 1)
-        decreases = filter(_is_decrease, [*newest, *between])
-        yield from state.with_reason(min(decreases, key=state.position.__getitem__, default=newest[0]), last.time)
+        yield from state.with_reason(decrease or newest[0], last.time)
     yield from _describe(trial, state, first)
     if first.handled and main and not any(concerns(c, *main) for c in state.changes_in_handler(first.handled)):
         yield from _work_of_handler(state, first.handled, main[0][0])  # it may have had to change the field

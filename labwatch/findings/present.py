@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import linecache
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from itertools import chain
 from typing import TypeVar
 
-from labrpc.harness.wording import servers_named_in
+from labrpc.harness.wording import one_line, servers_named_in
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, no_cause, no_facts
 from labwatch.findings.fact import first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
 from labwatch.findings.locate import functions_of, locate
+from labwatch.source import Line
 from labwatch.source.lines import describe
 
 MAX_CAUSES = 3
-MAX_FUNCTIONS = 4  # that one cause names; more of them would point nowhere
+MAX_CODE = 140  # characters of a quoted line
+MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere
 
 Trial = TypeVar("Trial", bound=AnyTrial)
 
@@ -23,22 +27,35 @@ Trial = TypeVar("Trial", bound=AnyTrial)
 def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
     findings = list(without_consequences(trial, detectors))
-    shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
+    worded = (finding for finding in findings if finding.observation)
+    shown = sorted(worded, key=lambda finding: finding.kind == "exception")[:MAX_CAUSES]  # its reason says more
     try:
         headed = [fact for finding in findings for fact in finding.facts if fact.heading]
         ranked = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
+        ranked[1:] = sorted(ranked[1:], key=lambda fact: not fact.has_code)  # a condition says why
         in_order = in_order_of_time(ranked)
         facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
-        mistake = _name_mistake(findings, trial)
+        fact_code = tuple(_quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
+        line = next((finding.blamed or finding.quoted for finding in shown), None)
+        code = _quote(line, trial, str(line)) if line else ""
+        found = Explanation(tuple(facts), (), (), ranks, fact_code, code, mistake=_name_mistake(findings, trial))
     except Exception as e:
-        facts, ranks, mistake = [no_facts(e)], (), ""
+        found = Explanation((no_facts(e),))
     causes = []
     for finding in shown:
         try:
             causes.append(word(finding, trial))
         except Exception as e:
             causes.append(no_cause(e))
-    return Explanation(tuple(facts), tuple(causes), tuple(finding.kind for finding in shown), ranks, mistake)
+    return replace(found, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
+
+
+def _quote(line: Line, trial: AnyTrial, place: str = "") -> str:
+    """Return the code of a line behind its place, which by default is its number."""
+    if not trial.evidence.source.has_file(line.file):  # an isolated server may name any file
+        return ""
+    linecache.checkcache(line.file)
+    return f"{place or line.number} | {one_line(linecache.getline(line.file, line.number).strip(), MAX_CODE)}"
 
 
 def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> str:
@@ -47,7 +64,9 @@ def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> str:
     if main is None:
         return ""
     lines = chain(
-        [main.blamed], functions_of(main, trial), (fact.stack[0] for fact in locate(main, trial) if fact.stack)
+        [main.blamed, main.quoted],
+        functions_of(main, trial),
+        (fact.stack[0] for fact in locate(main, trial) if fact.stack),
     )
     line = next(filter(None, lines), None)
     return f"{main.kind} at {line}" if line else main.kind
@@ -63,6 +82,8 @@ def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> 
         if explained.isdisjoint((detector.kind, detector.family)):
             finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
             if finding is not None:
+                if finding.family is Family.STALL and Family.SYMPTOM in explained:
+                    finding = replace(finding, observation="")
                 yield finding
                 trial.named_servers += servers_named_in(finding.observation)
                 explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}

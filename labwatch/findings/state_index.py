@@ -27,6 +27,7 @@ from labwatch.trial_model import Call, CallType, TrialModel
 MAX_STEP = 0.005  # s between two changes of a Step without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
+SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")  # the condition in each loop over the peers, which explains nothing
 
 
 @dataclass(eq=False)
@@ -181,7 +182,9 @@ class StateIndex(Generic[CallType]):
     # --- facts ---
 
     def fact(self, change: Change) -> Fact:
-        return Fact(change.time, change.owner, describe_change(change), change.origin.stack, self.position[change])
+        text, stack = describe_change(change), change.origin.stack
+        is_earlier = change.is_initial and not stack and self.recording.since > 0
+        return Fact(change.time, change.owner, text, stack, self.position[change], is_earlier=is_earlier)
 
     def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
         return map(self.fact, changes)
@@ -250,14 +253,14 @@ class StateIndex(Generic[CallType]):
         )
         text += f", with {', '.join(values)}" if values else ""
         text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
-        return Fact(
-            decision.time, decision.owner, text, (self.source.outside_lambda(decision.line),), decision.changes - 0.5
-        )
+        stack = (self.source.outside_lambda(decision.line),)
+        return Fact(decision.time, decision.owner, text, stack, decision.changes - 0.5, has_code=bool(condition))
 
     def _values_behind(self, decision: Decision) -> list[str]:
-        """The last operands of a condition, which have decided it, and then other fields that it depends on."""
+        """The last operands of a condition, without constants, and then other fields that it depends on."""
         texts = self.code.operands(decision.line)
         operands = {texts[span]: value for span, value in decision.operands if span in texts and not is_opaque(value)}
+        operands = {text: value for text, value in operands.items() if not re.fullmatch(r"[A-Z]\w+(\.\w+)?", text)}
         shown = {word for text in operands for word in re.findall(r"\w+", text)}
         others = [variable for variable in self.code.variables_read(decision.line) if variable[-1] not in shown]
         values = [f"{text} = {value_text(value, 40)}" for text, value in operands.items()][-MAX_VALUES:]
@@ -276,7 +279,8 @@ class StateIndex(Generic[CallType]):
 
     def decision_before(self, owner: Owner, origin: Origin, position: int) -> Decision | None:
         """The last decision that let a thread get to its line, or to one of the callers."""
-        return next(iter(self.guards_passed(owner, origin, position)), None)
+        passed = self.guards_passed(owner, origin, position)
+        return next((d for d in passed if not SKIPS_ITSELF.fullmatch(self.code.condition(d.line))), None)
 
     def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
         """The decisions that have just let a thread get to its line, or to one of the callers; the last one first."""

@@ -144,39 +144,9 @@ def unstarted_threads(source: Source) -> Iterator[Line]:
     return (line for call, line in executed_calls(source, "Thread") if call in dropped or not has_start)
 
 
-def uncancelled_timers(source: Source) -> Iterator[Line]:
-    """Lines that create a Timer, in a solution without any `.cancel` in live code."""
-    if not any(map(source.is_live, source.attributes("cancel"))):
-        yield from (line for _, line in executed_calls(source, "Timer"))
-
-
 def bare_decodes(source: Source) -> Iterator[Line]:
     """Lines with `Decode(list)`."""
     return (line for call, line in executed_calls(source, "Decode") if list(map(ast.unparse, call.args)) == ["list"])
-
-
-def waits_with_lock(source: Source) -> Iterator[tuple[Line, str]]:
-    """Lines that sleep, or wait for an Event, a queue or a future, in the body of a `with` of a lock; and the lock."""
-    made: dict[str, set[str]] = defaultdict(set)  # by class: the variables and attributes that hold its objects
-    for name, value, _ in _assignments(source):
-        if isinstance(value, ast.Call):
-            made[name_of(value.func)].add(name)
-    locks = made["Lock"] | made["RLock"] | made["Condition"]
-    for block, _ in source.executed(ast.With):
-        held = [ast.unparse(item.context_expr) for item in block.items if name_of(item.context_expr) in locks]
-        if held and not _released(block):
-            calls = source.executed(ast.Call, inside=block)
-            yield from ((line, held[0]) for call, line in calls if _blocks(call, events=made["Event"] - locks))
-
-
-def _blocks(call: ast.Call, events: set[str]) -> bool:
-    """Whether a call waits without releasing a lock. `events` are the names of Events."""
-    match call.func:
-        case ast.Attribute(value=event, attr="wait"):
-            return name_of(event) in events
-        case ast.Attribute(attr="get" | "result"):
-            return not call.args and all(keyword.arg == "timeout" for keyword in call.keywords)
-    return name_of(call.func) == "sleep"
 
 
 def untyped_fields(source: Source) -> Iterator[tuple[Line, str, str, object]]:

@@ -2,6 +2,5 @@
 
 A trial in virtual time can be repeated exactly. The repetition runs an instrumented copy of the solution
 (`instrument`), whose hooks report to a Recorder (`recorder`, `tracked_objects`). The result is a Recording
-(`recording`), which contains only copies of values (`values`) and no object of the solution. `dry_run` tells
-whether a thread that waits has work to do.
+(`recording`), which contains only copies of values (`values`) and no object of the solution.
 """

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
@@ -185,34 +184,12 @@ class LockedCall(NamedTuple):
     needed_by: set[str]  # the methods, such as "Store.Put", whose handlers have taken the same lock at any time
 
 
-class Branch(NamedTuple):
-    """A decision in a dry run (labwatch.state.dry_run). An assignment decides whether it changes its field."""
-
-    line: Line  # where its statement begins
-    outcome: bool
-    condition: ast.expr | None  # None for an assignment or a `for`
-    reads: frozenset[str | int]  # the names of the attributes on which the outcome depends, and the integers in them
-
-
-@dataclass(eq=False)
-class PendingWork:
-    """A period in which a waiting thread would have done something if it had been woken, after these branches."""
-
-    wait: Wait
-    branches: tuple[Branch, ...]
-    position: int  # how many changes had been recorded when the period was first seen
-    since: float
-    until: float  # infinite in a deadlock
-
-
 @dataclass(eq=False)
 class Waits:
     """The waits of a trial, in the order of time. They come from samples, so a period may be 50 ms longer."""
 
     blockages: list[Blockage] = field(default_factory=list)
-    pending: list[PendingWork] = field(default_factory=list)
-    # By the line of a wait: the lines and outcomes of the branches after which a woken thread would have waited again.
-    idle_paths: dict[Line, set[tuple[Line, bool]]] = field(default_factory=dict)
+    for_signals: dict[Wait, float] = field(default_factory=dict)  # without a timeout; each with its last time (s)
 
 
 @dataclass(eq=False)

@@ -3,32 +3,26 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from labrpc.harness.trial import Step
 
-MAX_STEPS = 20  # lines before the first failure
-MAX_SERVERS = 8  # whose steps have a line each in a short log
-MAX_LATER = 3  # lines after it
+MAX_STEPS = 6  # lines
 
 _INDENT = " " * 12  # the width of a line's time
 
 
 def shorten_log(log: Sequence[Step]) -> list[str]:
-    """Return a short log as it is. In a long one, merge similar steps, and keep the last ones before the failure."""
-    failure = next((n for n, step in enumerate(log) if step.kind == "failure"), len(log))
-    is_long = failure > MAX_STEPS or len({step.server for step in log}) > MAX_SERVERS
-    steps: list[str] = list(_merge(log[:failure]) if is_long else log[:failure])
-    later: list[str] = list(log[failure:])
+    """Return the last steps before the first failure, with similar steps merged."""
+    after_setup = itertools.dropwhile(lambda step: step.kind in ("start", "connect", "begin"), log)
+    steps = list(_merge(itertools.takewhile(lambda step: step.kind not in ("failure", "end"), after_setup)))
     if len(steps) > MAX_STEPS:
         left_out = len(steps) - MAX_STEPS + 1
         steps[:left_out] = [f"{_INDENT}({left_out} earlier lines; --columns and --picture show these steps)"]
-    if len(later) > MAX_LATER + 2:
-        later[MAX_LATER:-1] = [f"{_INDENT}({len(later) - MAX_LATER - 1} more lines)"]
-    return [*steps, *later]
+    return steps
 
 
-def _merge(log: Sequence[Step]) -> Iterator[str]:
+def _merge(log: Iterable[Step]) -> Iterator[str]:
     """Merge steps for several servers, and keep the first and the last of many consecutive agreements."""
     for kind, group in itertools.groupby(log, lambda step: step.kind):
         run = list(group)

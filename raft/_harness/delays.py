@@ -91,8 +91,7 @@ class Delays:
     @property
     def has_held(self) -> bool:
         """Whether a message or a service has been held since the last `release` or `lose`."""
-        with self._mu:
-            return bool(self._held)
+        return bool(self._held)  # a lock would let a hunt, which looks before each step, change the schedule
 
     def wait_until_held(self, seconds: float) -> bool:
         """Wait up to `seconds` until a message is held, and return whether one is."""

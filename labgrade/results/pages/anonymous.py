@@ -41,7 +41,7 @@ def _hide(g: Grade, own: str, piece: Piece) -> Grade:
     tests = []
     for t in g.tests:
         failures = [
-            replace(f, message=hidden(f.message), repeat=hidden(f.repeat), causes=[], log="", picture="")
+            replace(f, message=hidden(f.message), repeat=hidden(f.repeat), causes=[], code="", log="", picture="")
             for f in t.failures
         ]
         warnings = {hidden(warning): count for warning, count in t.warnings.items()}

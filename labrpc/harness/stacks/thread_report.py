@@ -67,6 +67,17 @@ def describe_hang(ident: int, threads: Iterable[ThreadFacts]) -> str:
     return "\n".join(chain)
 
 
+def describe_deadlock(threads: Sequence[ThreadFacts]) -> str:
+    """Describe threads that wait in a circle for each other's locks, or a thread that waits for its own; else ""."""
+    holders = {thread.ident: thread.awaits.holder for thread in threads if thread.awaits and thread.awaits.holder_place}
+    for first, holder in holders.items():
+        for _ in holders:
+            if holder == first:
+                return f"a deadlock: {describe_hang(first, threads)}"
+            holder = holders.get(holder or 0)
+    return ""
+
+
 def list_threads(lines: Sequence[str]) -> list[str]:
     """Indent the descriptions of threads for a list, and give equal ones a single line."""
     counts = collections.Counter(lines).most_common(MAX_LINES)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from dataclasses import dataclass
 from typing import Any
 
@@ -29,6 +30,7 @@ def follow_channel(recorder: Recorder, owner: Owner, arguments: tuple[Any, ...])
     of_service = getattr(channel, "of_service", channel)
     put, get = channel.put, of_service.get
 
+    @functools.wraps(put)  # a thread is named after its target
     def record_and_put(*arguments: Any, **named: Any) -> Any:
         recorder.note_message(owner, arguments[0] if arguments else named.get("msg"))
         return put(*arguments, **named)

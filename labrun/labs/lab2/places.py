@@ -114,7 +114,8 @@ class Places(CallGraph):
 
     def puts(self) -> list[Line]:
         """The lines that put messages on applyCh."""
-        channels = {line[:2] for line in self.source.reads("applyCh")}
+        puts = self.source.attributes("put")
+        channels = {self.source.lines[put][:2] for put in puts if "apply" in ast.unparse(put.value).lower()}
         return [line for line in self.readers("put") if line[:2] in channels]
 
     # --- variables ---
@@ -149,17 +150,6 @@ class Places(CallGraph):
         return (name_of(node),) == self._variables[name][-1:] and is_field(node)
 
     # --- mistakes, in lines that have run (Source.executed) ---
-
-    def unbounded_decrements(self) -> Iterator[tuple[Line, int]]:
-        """Lines like `nextIndex[i] -= 2` that no other assignment to nextIndex follows in their function; and the 2."""
-        last: dict[tuple[str, str], ast.AST] = {}  # by file and function
-        for node, line in self.source.lines.items():
-            if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store) and self._is_variable(node, "next"):
-                last[line.file, line.function] = node
-        for statement, line in self.source.executed(ast.AugAssign):
-            match statement:
-                case ast.AugAssign(target, ast.Sub(), ast.Constant(value=int(step))) if target in last.values():
-                    yield line, step
 
     def pauses_in_with(self) -> Iterator[Line]:
         """Lines with `sleep` or `applyCh.put` in the body of a `with`, most likely of a lock."""

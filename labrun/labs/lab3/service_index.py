@@ -68,7 +68,7 @@ class ServiceIndex:
         self.wrong_keys = {self.harness.unexpected_key, self._refutation and self._refutation.key}  # as the test says
         self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
         self._of_clerks: dict[int, list[Operation]] = defaultdict(list)
-        for call in self.harness.clerk_calls:
+        for call in (call for call in self.harness.clerk_calls if call.operation.kind in ("Get", "Put", "Append")):
             if id(call.operation) not in self._calls:
                 self._of_clerks[call.clerk].append(call.operation)
             self._calls[id(call.operation)].append(call)

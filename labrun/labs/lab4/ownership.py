@@ -29,7 +29,7 @@ Sighting = tuple[float, int, Sequence[int]]  # a time (s) at which a configurati
 def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
     """Return a row with the configurations' numbers, and a row for each shard. Mark the shard of a key in question."""
     controller = next(iter(journal.groups), range(0))
-    configs = _configurations(trial.controller_history, _in_replies(journal.events, controller))
+    configs = _configurations(trial.controller_history, configs_in_replies(journal.events, controller))
     key = _key_in_question(trial, evidence["history"])
     rows = [{"name": "configuration", "values": [(time, str(number)) for time, number, _ in configs]}]
     for shard in range(NShards):
@@ -68,7 +68,7 @@ def _configurations(history: Sequence[ControllerOperation], replies: Iterator[Si
     return configs[::-1]
 
 
-def _in_replies(events: Sequence[j.Event], controller: range) -> Iterator[Sighting]:
+def configs_in_replies(events: Sequence[j.Event], controller: range) -> Iterator[Sighting]:
     """Yield the configurations in the replies of the controller's servers."""
     seen = set()
     for event in j.before_clean_up(events):

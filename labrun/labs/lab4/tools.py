@@ -24,9 +24,9 @@ class ControllerTools(RaftTools):
         return ShardedTrial(evidence)
 
     def detectors(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab4.diagnoses import DETECTORS_OF_CONTROLLER
+        from labrun.labs.lab4.diagnoses import DETECTORS
 
-        return DETECTORS_OF_CONTROLLER
+        return DETECTORS
 
     def inspections(self) -> Sequence[Detector[Any]]:
         from labrun.labs.lab4.diagnoses import INSPECTIONS
@@ -46,11 +46,6 @@ class ControllerTools(RaftTools):
 
 class ShardTools(ControllerTools):
     """The tools of part 4B."""
-
-    def detectors(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab4.diagnoses import DETECTORS
-
-        return DETECTORS
 
     def tracks(self, trial: Any, journal: Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
         from labrun.labs.lab4.ownership import describe_ownership

@@ -85,8 +85,9 @@ def read(path: Path) -> Raft:
 def verdict(raft: Raft, found: Diagnosed) -> str:
     """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
     is_right = not raft.tests or raft.path.parent.name == "right"
-    if (found.message or is_right) and not set(found.kinds) <= set(raft.expected):
+    kinds = set(found.kinds) - {"exception"}  # which only says where it was raised
+    if (found.message or is_right) and not kinds <= set(raft.expected):
         return "wrong"
     if not found.message:
         return ""
-    return "correct" if found.causes or any(text in found.message for text in raft.messages) else "none"
+    return "correct" if kinds or any(text in found.message for text in raft.messages) else "none"

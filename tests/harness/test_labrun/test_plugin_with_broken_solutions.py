@@ -35,9 +35,9 @@ def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
         [
             "*--- FAIL: Test*2A (*s)",
             "    expected one leader, got none",
-            ">*cfg.checkOneLeader()",
+            "*tests/test_2a.py:*: in Test*",
+            "    *cfg.checkOneLeader()",
             "E*LabFailure: expected one leader, got none: connected servers said (term, leader) {0: (0, False), *} at * s",
-            "*tests/test_2a.py:*: LabFailure",
             "pytest -m 2A -k Test*2A --raft raft.skeleton --sim --seed *",
         ]
     )
@@ -99,9 +99,9 @@ def test_exception_in_make_shows_lines_of_the_solution(lab: Lab) -> None:
     lab.solution("def Make(peers, me, persister, applyCh):\n    raise ValueError('no server')\n")
     fails(
         lab,
-        ">*make_config(3)*",
+        "*make_config(3)*",
+        "raft.py:2: in Make",
         "E *ValueError: no server",
-        "raft.py:2: ValueError",
         "pytest -m 2A -k TestInitialElection2A --raft raft.py --seed",
     )
 
@@ -138,10 +138,10 @@ def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
     )
     fails(
         lab,
-        ">*with self.mu:",
+        "raft.py:*: in GetState",
+        "    with self.mu:",
         "E *Failed: Timeout (>4.0s) from pytest-timeout.",
-        "raft.py:*: Failed",
-        "the test ends here: Failed; its threads are",
+        "the threads at the end:",
         "server 0 ticker: in Raft.*, */raft/raft.py:*",
         "Stack of server * ticker*",
         args=["--timeout=4", "-o=timeout_func_only=true"],
@@ -160,7 +160,7 @@ def test_exception_in_rpc_handler_fails_with_its_line(lab: Lab) -> None:
     )
     fails(
         lab,
-        "raft.py:*: KeyError",
+        "raft.py:*: in RequestVote",
         "The above exception was the direct cause",
         "LabFailure: thread 'RPC handler Raft.RequestVote' died: KeyError: 'a bug': in RequestVote, */raft.py:*",
     )
@@ -173,7 +173,7 @@ def test_exception_in_ticker_thread_fails_with_its_line(lab: Lab) -> None:
     )
     fails(
         lab,
-        "raft.py:*: AttributeError",
+        "raft.py:*: in ticker",
         "LabFailure: thread 'server * ticker' died: AttributeError: *no_such_attribute*in ticker, */raft.py:*",
     )
 

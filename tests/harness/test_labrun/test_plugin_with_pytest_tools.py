@@ -179,9 +179,9 @@ def test_junit_xml_has_cause_and_command_and_the_terminal_has_them_last(lab: Lab
     output = run_without_leader(lab, how, "--junitxml=out.xml", "--report=out")
     text = ElementTree.parse(lab.pytester.path / "out.xml").findtext(".//failure", "")
     log = (lab.pytester.path / "out/logs/TestLeader2A-seed7.log").read_text()
-    for shown in (text, log, output.partition("= FAILURES =")[2].partition("first failure")[0]):
+    for shown in (text, log, output):
         assert (shown.count(CAUSE), shown.count(REPEAT)) == (1, 1)
-    assert output.index("the test so far") < output.index(REPEAT)
+    assert output.index("first failure") < output.index(CAUSE) < output.index(REPEAT)
 
 
 @pytest.mark.slow_except("--no-summary -q")

@@ -60,7 +60,7 @@ def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple
         else:
             log = (lab.pytester.path / "out" / trial["log"]).read_text()
             assert log.startswith(f"{trial['test']}, seed {trial['seed']}: {trial['message']}\n")
-            assert "begin Test (2A):" in log
+            assert "Test (2A):" in log
             assert "checkOneLeader" in log
             assert trial["repeat"] in log
 

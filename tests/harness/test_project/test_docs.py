@@ -54,8 +54,9 @@ def blocks(page: str, language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```", PAGES[page], re.MULTILINE | re.DOTALL)
 
 
-def without_line_numbers(text: str) -> str:
-    return re.sub(r"(\.py:)\d+", r"\1N", text)
+def plain(text: str) -> str:
+    """Remove line numbers, and the line breaks that only a terminal gets."""
+    return " ".join(re.sub(r"(?<=\.py:)\d+|\d+(?= \| )", "N", text).split())
 
 
 def examples() -> list[Any]:
@@ -79,8 +80,8 @@ def test_console_example_prints_the_documented_output(
     monkeypatch.setenv("COLUMNS", "80")
     run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
     printed = run.stdout + run.stderr
-    rest = without_line_numbers(printed)
-    for part in filter(None, map(str.strip, re.split(r"\.\.\.$", without_line_numbers(output), flags=re.MULTILINE))):
+    rest = plain(printed)
+    for part in filter(None, map(plain, re.split(r"\.\.\.$", output, flags=re.MULTILINE))):
         assert part in rest, f"{page} shows {part!r}, but the command printed:\n{printed}"
         rest = rest.partition(part)[2]
 
@@ -89,7 +90,16 @@ def test_documented_options_exist() -> None:
     known = set(options.OPTIONS)
     for command in ("labgrade", "tests/harness/tools/mutation"):
         known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
-    known |= {"--help", "--markers", "--junitxml", "--no-summary", "--dist", "--timeout-method"}  # of pytest
+    known |= {
+        "--help",
+        "--markers",
+        "--junitxml",
+        "--no-summary",
+        "--dist",
+        "--tb",
+        "--pdb",
+        "--timeout-method",
+    }  # of pytest
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
 

@@ -27,21 +27,20 @@ def log(*steps: tuple) -> list[Step]:
     return [Step(*step) for step in steps]
 
 
-def test_short_log_is_unchanged() -> None:
-    lines = log((0, "start 0"), (0, "start 1"), *[(1, "one(7): index 1, applied by 2")] * 5, (2, "FAILED x", "failure"))
-    assert shorten_log(lines) == lines
+def test_short_log_loses_only_the_setup_and_the_failure() -> None:
+    lines = log((0, "start 0", "start", 0), (0, "begin", "begin"), *[(1, "one(7)")] * 5, (2, "FAILED x", "failure"))
+    assert shorten_log(lines) == lines[2:-1]
 
 
 def test_long_log_merges_servers_and_agreements() -> None:
     agreements = [(2 + index, f"one({index})", "agreement") for index in range(50)]
-    lines = log(*[(i // 2, f"connect {i}", "connect", i) for i in range(3)], *agreements, (60, "FAILED x", "failure"))
+    lines = log(*[(i // 2, f"crash {i}", "crash", i) for i in range(3)], *agreements, (60, "FAILED x", "failure"))
     assert [line[12:] for line in shorten_log(lines)] == [
-        "connect 0, 1",
-        "connect 2",
+        "crash 0, 1",
+        "crash 2",
         "one(0)",
         "(48 more agreements)",
         "one(49)",
-        "FAILED x",
     ]
 
 
@@ -50,5 +49,5 @@ def test_long_log_keeps_the_steps_before_the_first_failure() -> None:
     failures = [(170, f"FAILED in the background: {n}", "failure") for n in range(30)]
     lines = log(*steps, *failures, (171, "the test ends here: LabFailure"))
     short = shorten_log(lines)
-    assert short[0].strip() == "(151 earlier lines; --columns and --picture show these steps)"
-    assert short[1:] == [*lines[171 - MAX_STEPS : 173], f"{' ' * 12}(27 more lines)", lines[-1]]
+    assert short[0].strip() == "(165 earlier lines; --columns and --picture show these steps)"
+    assert short[1:] == lines[171 - MAX_STEPS : 170]

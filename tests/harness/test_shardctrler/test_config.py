@@ -53,7 +53,7 @@ def test_wrong_configuration_fails(cfg, change, message):
 
 
 def test_servers_of_a_group_must_keep_their_order(cfg):
-    with raises(r"wrong servers for gid 1: \[a b\]\n"):
+    with raises(r"wrong servers for gid 1: \[a b\]: "):
         cfg.check_names(client_that_gets(cfg, BALANCED), {2: ["c"], 1: ["b", "a"]})
 
 

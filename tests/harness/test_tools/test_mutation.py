@@ -195,7 +195,7 @@ EXPLAINED = [
     ("raft", "go | thread.start()", "delete", "TestInitialElection2A", "no line starts the Thread"),
     ("raft", "GetState", "self.role == LEADER: !=", "TestInitialElection2A", "had never asked for votes"),
     ("raft", "RequestVote | self.followNewerTerm", "delete", "TestInitialElection2A", "first adopt a newer term"),
-    ("raft", "startElection | self.role", "delete", "TestInitialElection2A", "that it does not lead"),
+    ("raft", "startElection | self.role", "delete", "TestInitialElection2A", "and sent no heartbeat"),
     ("raft", "startElection | self.go(", "twice", "TestPersist22C", "count each voter once"),
     ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "acted as its leader"),
     ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "after a reply of term"),

@@ -8,14 +8,10 @@ from __future__ import annotations
 
 from labrun.labs.lab2.diagnoses import (
     applying,
-    duties,
-    elections,
     interface,
-    leaders,
     persistence,
-    progress,
-    replication,
     rules,
+    stages,
     threads,
     traffic,
     wrong_steps,
@@ -26,20 +22,15 @@ from labwatch.detectors import circumstances, locks
 from labwatch.findings.finding import Detector, only_if
 
 MISTAKES: list[Detector[TrialIndex]] = [
-    elections.milliseconds_for_seconds,
-    elections.election_storm,
+    threads.milliseconds_for_seconds,
     interface.wrong_return_value,
     interface.wrong_term_from_start,
     interface.wrong_first_index,
     interface.ignored_message,
-    replication.next_index_below_1,
     persistence.nothing_saved,
     wrong_steps.first_wrong_step(
         interface.start_on_a_follower,
-        elections.claims_to_lead,
         persistence.forgot_in_a_crash,
-        replication.accepted_beyond_its_log,
-        applying.applied_too_early,
         applying.snapshot_not_saved,
         rules.broken_rule,
         rules.older_snapshot,
@@ -50,39 +41,8 @@ MISTAKES: list[Detector[TrialIndex]] = [
 ]
 """Mistakes that no service can cause."""
 
-SYMPTOMS: list[Detector[TrialIndex]] = [
-    threads.delayed_calls,
-    rules.warning,
-    threads.slow_handlers,
-    threads.waits_for_a_call,
-    duties.stands_no_more,
-    duties.neglected_peer,
-    elections.no_candidates,
-    elections.election_in_term_0,
-    elections.winner_does_not_lead,
-    leaders.no_heartbeats,
-    leaders.rare_heartbeats,
-    replication.no_entries_sent,
-    elections.newer_log_refused,
-    elections.no_votes_granted,
-    elections.voters_never_stand,
-    elections.split_votes,
-    leaders.heartbeats_to_itself,
-    elections.no_election_without_a_leader,
-    applying.nothing_applied,
-    replication.everything_refused,
-    replication.no_op_sent,
-    replication.majority_not_committed,
-    applying.no_snapshots_sent,
-    applying.log_not_trimmed,
-    replication.lost_call_taken_for_refusal,
-    replication.backs_up_in_small_steps,
-    replication.entries_sent_again,
-    elections.simultaneous_candidates,
-    replication.entry_of_older_term_waits,
-    elections.heartbeats_pause,
-]
-"""Reasons why a Raft makes no progress, or makes it slowly."""
+SYMPTOMS: list[Detector[TrialIndex]] = [rules.warning, threads.slow_handlers, threads.waits_for_a_call]
+"""Reasons why a Raft makes slow progress. They say more than the stage at which it stops."""
 
 DETECTORS: list[Detector[TrialIndex]] = [
     *general.WITHOUT_JOURNAL,
@@ -97,8 +57,8 @@ DETECTORS: list[Detector[TrialIndex]] = [
     *SYMPTOMS,
     *general.WAITING_LOOPS,
     traffic.flood,
-    progress.untrimmed_log,
-    progress.stalled_stage,
+    stages.untrimmed_log,
+    stages.stalled_stage,
     interface.unknown_names,
 ]
 

@@ -7,96 +7,15 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from labrpc.harness.wording import joined, named_servers, short_repr, time_of
+from labrpc.harness.wording import joined, short_repr, time_of
 from labrun.labs.lab2.diagnoses.common import (
-    MANY_REFUSALS,
     REACTION_TIME,
-    answered_at,
     are_equal,
-    by_link,
-    hidden_errors,
-    unsent,
 )
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
 from labwatch import journal as j
-from labwatch.findings.finding import SYMPTOM, WRONG_STEP, Finding, detects
-
-
-@detects("nothing applied", SYMPTOM)
-def nothing_applied(trial: TrialIndex) -> Iterator[Finding]:
-    """A server accepted AppendEntries with a LeaderCommit, stayed connected, and never put anything on applyCh."""
-    first: dict[int, RaftCall] = {}  # by server: the first such message
-    nothing = next((call.commit for call in trial.calls_of("append")), 0)  # LeaderCommit before any entry is committed
-    for call in trial.calls_of("append"):
-        if call.yes and call.commit > nothing and call.delivered:
-            first.setdefault(call.sent.to, call)
-    silent: dict[int, RaftCall] = {}
-    for server, call in sorted(first.items()):
-        later = answered_at(call) + 1.0
-        state = trial.servers[server]
-        if trial.end > later and state.was_connected(answered_at(call), later) and not state.has_put:
-            silent[server] = call
-    if not silent:
-        return
-    call = min(silent.values(), key=answered_at)
-    others = [s for s, state in trial.servers.items() if state.has_put]
-    if others:
-        least = trial.as_sent("leadercommit", min(call.commit for call in silent.values()))
-        yield Finding(
-            f"{named_servers(silent)} accepted AppendEntries with LeaderCommit {least} or more, from "
-            f"{time_of(call.delivered)} on, and put nothing on applyCh by {trial.end:.1f} s, though "
-            f"{named_servers(others)} did",
-            "does AppendEntries update commitIndex, and wake the thread that applies?",
-            places=[trial.places.handler("append")],
-        )
-    commit = trial.as_sent("leadercommit", call.commit)
-    said = f"no server put anything on applyCh, though LeaderCommit was {commit} at {time_of(call.sent)}"
-    lines = trial.source.reads("applyCh")
-    if lines and (reason := trial.places.why_unreached(lines)):
-        yield Finding(f"{said}; applyCh is used at {lines[0]}, but {reason}")
-    question = f"is the thread that applies running, and woken after each commit?{hidden_errors(trial)}"
-    yield Finding(said, question, places=[*lines, *trial.writers("commit")])
-
-
-@detects("applies beyond LeaderCommit", WRONG_STEP)
-def applied_too_early(trial: TrialIndex) -> Iterator[Finding]:
-    """A server that had never led applied an entry beyond every LeaderCommit that had reached it."""
-    if not trial.counts_from_one() or not trial.has_field("append", "leadercommit"):
-        return
-    if trial.has_other_methods or "append" in trial.own_fields:
-        return  # they may have told it more
-    leaders = {call.sent.server for call in trial.calls_of("append")}
-    received = [(began.number, call) for call, began in trial.received("append")]
-    for server, known in sorted(trial.servers.items()):
-        if server in leaders or len(known.starts) > 1 or known.applied_snapshots:
-            continue
-        heard = [(number, call.commit) for number, call in received if call.sent.to == server]
-        for index, put in sorted((i, by_server[server]) for i, by_server in trial.put.items() if server in by_server):
-            most = max((commit for number, commit in heard if number < put.number), default=0)
-            if index <= most:
-                continue
-            installs = (
-                c for c, began in trial.received("install") if c.sent.to == server and began.number < put.number
-            )
-            if install := next((c for c in installs if (c.args.lastincludedindex or 0) >= index), None):
-                yield Finding(
-                    f"server {server} received a snapshot up to index {install.args.lastincludedindex} at "
-                    f"{time_of(install.began)}, and put entry {index} on applyCh in its place",
-                    "does InstallSnapshot pass the snapshot to the thread that applies, and is it put first?",
-                    events=[install.began or install.sent, put],
-                    variables=("applied", "base", "commit"),
-                    places=[trial.places.handler("install"), *trial.places.puts()],
-                )
-            else:
-                yield Finding(
-                    f"server {server} applied index {index} at {time_of(put)}, but no leader had sent it a "
-                    f"LeaderCommit above {trial.as_sent('leadercommit', most)}",
-                    "does AppendEntries wait for that?",
-                    events=[put],
-                    variables=("commit", "applied"),
-                    places=[trial.places.handler("append")],
-                )
+from labwatch.findings.finding import WRONG_STEP, Finding, detects
 
 
 @detects("different commands", WRONG_STEP)
@@ -298,47 +217,3 @@ def snapshot_not_saved(trial: TrialIndex) -> Iterator[Finding]:
                     variables=("base",),
                     places=[trial.source.head("Snapshot"), *trial.places.saves()],
                 )
-
-
-@detects("log not trimmed", SYMPTOM)
-def log_not_trimmed(trial: TrialIndex) -> Iterator[Finding]:
-    """After several snapshots, a server saved more state than before the first one, and the state has never shrunk."""
-    for server, known in sorted(trial.servers.items()):
-        made = [e for e in known.made_snapshots if e.incarnation == 1]
-        if len(made) <= 4 or trial.end <= made[4].time + REACTION_TIME:
-            continue
-        before = [saved.state for saved in known.saves if saved.number < made[0].number]
-        after = [saved.state for saved in known.saves if saved.time > made[0].time + REACTION_TIME]
-        if before and after and min(after) > before[-1] and all(b > 0.95 * a for a, b in itertools.pairwise(after)):
-            yield Finding(
-                f"server {server} saved {before[-1]} bytes before its first snapshot, at {time_of(made[0])}, and "
-                f"{after[-1]} bytes after {len(made)} snapshots",
-                "does Snapshot discard the log up to its index, and save what is left?",
-                places=[trial.source.head("Snapshot")],
-            )
-
-
-@detects("no snapshot sent", SYMPTOM)
-def no_snapshots_sent(trial: TrialIndex) -> Iterator[Finding]:
-    """A follower refused AppendEntries many times, even with a PrevLogIndex that the leader's snapshot covers."""
-    if trial.has_other_methods or "append" in trial.own_fields or any(trial.calls_of("install")):
-        return
-    for calls in by_link(trial.calls_of("append")):
-        refused: list[RaftCall] = []  # since the last success
-        for call in calls:
-            if call.yes:
-                refused.clear()
-            elif call.log_differs:
-                refused.append(call)
-        if len(refused) < MANY_REFUSALS:
-            continue
-        last, to = refused[-1], calls[0].sent.to
-        server = last.sent.server
-        covered = max((e.index for e in trial.servers[server].snapshots if e.time < last.sent.time), default=0)
-        if covered and last.previous is not None and last.previous <= covered:
-            said = (
-                f"server {to} refused AppendEntries of server {server} {len(refused)} times, from "
-                f"{time_of(refused[0].sent)} on; server {server} has a snapshot up to index {covered}, and no server "
-                "ever sent InstallSnapshot"
-            )
-            yield unsent(trial, "install", said)

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
+from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
-MANY_REFUSALS = 10  # consecutive refusals that are too many for a coincidence
 
 
 def answered_at(call: RaftCall) -> float:
@@ -28,15 +28,15 @@ def by_link(calls: Iterable[RaftCall]) -> list[list[RaftCall]]:
     return list(found.values())
 
 
-def unsent(trial: TrialIndex, kind: str, observation: str) -> Finding:
+def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]) -> Finding:
     """Complete the observation that no server has sent an RPC with the line that should send it."""
     lines = trial.places.call_sites(kind)
     if not lines:
-        return Finding(observation, "which line makes that Call, and is it reached?")
+        return Finding(observation, "which line makes that Call, and is it reached?", facts=facts)
     if reason := trial.places.why_unreached(lines):
         return Finding(f"{observation}: the Call at {lines[0]} is not reached, because {reason}")
     question = f"is the Call at {lines[0]} reached?{hidden_errors(trial)}"
-    return Finding(observation, question, places=trial.places.way_to_call(kind)[1:])
+    return Finding(observation, question, places=trial.places.way_to_call(kind)[1:], facts=facts)
 
 
 def hidden_errors(trial: TrialIndex) -> str:

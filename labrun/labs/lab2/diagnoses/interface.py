@@ -8,10 +8,10 @@ from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.common import answered_at, where
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
-from labwatch.findings.finding import DEFECT, HINT, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, HINT, SYMPTOM, WRONG_STEP, Finding, detects
 
 
-@detects("wrong return value", DEFECT)
+@detects("wrong return value", DEFECT, explains=(SYMPTOM,))
 def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
     """Start or GetState returned another number of values, or other types."""
     for name, event, expected in (
@@ -23,7 +23,7 @@ def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(said, facts=list(trial.action(event)))
 
 
-@detects("wrong term from Start", DEFECT, explains=("Start on a follower",))
+@detects("wrong term from Start", DEFECT, explains=("Start on a follower", SYMPTOM))
 def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
     """Start accepted a command and returned a term in which its server has never been."""
     if trial.has_other_methods:
@@ -67,21 +67,19 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
-@detects("wrong first index", DEFECT, explains=("accepts beyond its log", "no entries sent"))
+@detects("wrong first index", DEFECT, explains=(SYMPTOM,))
 def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
-    """Start returned index 0, or never returned index 1 although the command got that index on applyCh."""
-    lowest = min((index for _, index in trial.started if index is not None), default=1)
-    for (server, index), took in trial.started.items():
-        applied = [put.command for put in trial.put.get(1, {}).values()]
-        if index == lowest and (index == 0 or (index > 1 and took.command in applied)):
+    """The first command of a failed test of the Raft did not get index 1."""
+    for took in trial.accepted[:1]:
+        if took.index not in (1, None) and trial.evidence.error and (trial.serves_the_test or took.index == 0):
             yield Finding(
-                f"Start{where(trial.source.head('Start'))} of server {server} returned index {index} at "
-                f"{time_of(took)}: the first command has index 1, as in the paper and on applyCh",
+                f"Start{where(trial.source.head('Start'))} of server {took.server} returned index {took.index} at "
+                f"{time_of(took)}: the first command has index 1, so a new leader must not append a no-op either",
                 facts=list(trial.action(took)),
             )
 
 
-@detects("invalid message on applyCh", DEFECT)
+@detects("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
 def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
     """A message on applyCh had an index, but neither CommandValid nor SnapshotValid."""
     ignored = sorted((e for s in trial.servers.values() for e in s.ignored if e.index), key=lambda e: e.number)

@@ -8,13 +8,13 @@ from dataclasses import replace
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.findings.finding import DEFECT, SYMPTOM, TIMING, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.source import Line
 
 MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
 
 
-@detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM, TIMING))
+@detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))
 def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
     """A server was restarted, and no server has ever saved anything, though one has asked for votes."""
     never = bool(trial.elections) and not any(known.saves for known in trial.servers.values())

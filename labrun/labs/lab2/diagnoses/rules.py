@@ -22,7 +22,21 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
             f"the paper forbids this: {finding.observation}" if finding.certainty == "proved" else finding.observation
         )
         question = _ask_about_restart(trial, finding) or finding.question
-        yield replace(finding, observation=said, question=question, places=_readers_of_newer_term(trial, finding))
+        places = _readers_of_newer_term(trial, finding)
+        if finding.kind == "leader lacks a committed entry" and not trial.has_field("vote", "lastlogterm"):
+            question = "does RequestVote compare logs (section 5.4.1)? Its request has no LastLogTerm"
+            places = [trial.places.handler("vote")]
+        elif finding.kind == "two leaders in GetState" and not _have_asked_for_votes(trial, finding.events):
+            question, places = (
+                "one of them had never asked for votes; is GetState right?",
+                [trial.source.head("GetState")],
+            )
+        yield replace(finding, observation=said, question=question, places=places)
+
+
+def _have_asked_for_votes(trial: TrialIndex, events: Sequence[j.Event]) -> bool:
+    senders = {call.sent.server for call in trial.calls.values() if call.sent.number < events[-1].number}
+    return all(event.server in senders for event in events if isinstance(event, j.Said))
 
 
 def _readers_of_newer_term(trial: TrialIndex, finding: Finding) -> Sequence[Line | None]:
@@ -56,6 +70,6 @@ def older_snapshot(trial: TrialIndex) -> Iterator[Finding]:
             yield replace(finding, places=[trial.source.head("Snapshot"), trial.places.handler("install")])
 
 
-@detects("warning of the rules", WARNING)
+@detects("warning of the rules", WARNING, explains=("heartbeats pause",))
 def warning(trial: TrialIndex) -> Iterator[Finding]:
     return (finding for finding in trial.evidence.of_rules if finding.family is WARNING)

@@ -30,7 +30,15 @@ TO_ITSELF = "to itself: leave out the server's own number"
 def flood(trial: TrialIndex) -> Iterator[Finding]:
     """The servers sent too many RPCs or bytes: more than the test allows, or else too many in quick succession."""
     if trial.evidence.failure == "RPC bytes":
-        yield Finding(events=[call.sent for call in trial.calls.values() if call.entries], explains=(STALL,))
+        calls = [call for call in trial.calls.values() if call.entries]
+        entries = sum(len(call.entries) for call in calls)
+        yield Finding(
+            f"the leaders sent {entries} entries for {len(trial.accepted)} commands" if entries else "",
+            "does each follower get each entry once, because nextIndex advances after a success?",
+            events=[call.sent for call in calls],
+            places=[trial.places.call_site("append"), *trial.places.leader_setters("next")],
+            explains=(STALL,),
+        )
     elif calls := _counted(trial):
         yield replace(_describe(trial, calls), explains=(STALL,))
     else:

@@ -6,7 +6,6 @@ trial for diagnoses and views, and `likely` adds guesses for hunts.
 
 from __future__ import annotations
 
-import bisect
 import math
 from collections import defaultdict
 from collections.abc import Sequence
@@ -64,7 +63,6 @@ class RaftCall(Call, kw_only=True):
     leader: Leader | None = None  # of AppendEntries and InstallSnapshot from a live instance
     opens_term: bool = False  # whether a live sender has sent no request of this term or a later one before
     newer_term: int = 0  # the receiver's term when the handler began, if it had sent requests of a newer one
-    is_outdated: bool = False  # whether the receiver had sent or received a newer term by then; needs a History
     commit_bound: int = 0  # the highest index that the receiver may consider committed because of it; set by the rules
 
     @property
@@ -114,14 +112,6 @@ class RaftCall(Call, kw_only=True):
         agrees = self.reply.votegranted if self.kind == "vote" else self.reply.success
         return agrees and not self.reply_term > self.term > 0
 
-    @property
-    def log_differs(self) -> bool:
-        """Whether the receiver refused AppendEntries because of its log, and not because of a newer term.
-
-        The term in the reply does not tell, because some handlers repeat the term of the request.
-        """
-        return self.yes is False and not self.is_outdated and self.reply_term <= self.term
-
 
 @dataclass
 class RaftServer(Server):
@@ -135,21 +125,11 @@ class RaftServer(Server):
     made_snapshots: list[j.MadeSnapshot] = field(default_factory=list)  # by its service
 
     @property
-    def has_put(self) -> bool:
-        """Whether it put anything on applyCh."""
-        return bool(self.messages or self.ignored)
-
-    @property
     def snapshots(self) -> list[j.MadeSnapshot | j.AppliedSnapshot]:
         return [*self.made_snapshots, *self.applied_snapshots]
 
     def applied_in(self, incarnation: int) -> list[j.Applied]:
         return [put for put in self.applied if put.incarnation == incarnation]
-
-    def state_after(self, time: float, incarnation: int) -> j.Said | None:
-        """The first answer of an instance's GetState after a time (s)."""
-        later = self.states[bisect.bisect(self.states, time, key=lambda said: said.time) :]
-        return next((said for said in later if said.incarnation == incarnation), None)
 
 
 class Cluster(TrialModel[RaftCall, RaftServer]):

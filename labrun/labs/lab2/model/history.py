@@ -9,7 +9,7 @@ facts of a Cluster, the answers here include crashed instances, and some are onl
 from __future__ import annotations
 
 import functools
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -20,7 +20,6 @@ from labrun.labs.lab2.model.message_fields import Fields
 from labwatch import journal as j
 
 HANDLERS = {"vote": "RequestVote", "append": "AppendEntries", "install": "InstallSnapshot"}
-HELD_REPLY = 0.3  # s on the way, after which a reply counts as held back. A hunt does that without an event
 
 
 @dataclass
@@ -55,7 +54,6 @@ class History(Cluster):
         self.wrong_state: j.Said | None = None
         self.classes: dict[tuple[type, str], Fields] = {}  # of the messages that were sent, by class and kind
         self.counts_from_snapshots = False  # whether indices in AppendEntries may count from the leader's snapshot
-        self._terms: Counter[int] = Counter()  # by server: the highest term in requests that it sent or received
         self.read(events)
 
     # --- reading the events ---
@@ -63,23 +61,12 @@ class History(Cluster):
     def see_sent(self, e: j.Sent) -> RaftCall | None:
         if call := super().see_sent(e):
             self.classes[e.request.args_type, call.method.kind] = call.method.args
-            self._see_term(e.server, call)
             if call.kind == "vote" and call.args.term is not None:
                 self.elections[e.server, e.incarnation, call.term].append(call)
             elif call.kind == "append" and call.method.args.own:
                 has_snapshots = any(s.snapshots or (s.saves and s.saves[-1].snapshot) for s in self.servers.values())
                 self.counts_from_snapshots |= bool(call.method.args.offset(call.args, has_snapshots))
         return call
-
-    def see_began(self, e: j.Began) -> RaftCall | None:
-        if call := super().see_began(e):
-            call.is_outdated = self._terms[e.server] > call.term
-            self._see_term(e.server, call)
-        return call
-
-    def _see_term(self, server: int, call: RaftCall) -> None:
-        if call.kind in HANDLERS:  # a PreVote may contain a term in which no server is
-            self._terms[server] = max(self._terms[server], call.term)
 
     def see_ended(self, e: j.Ended) -> RaftCall | None:
         call = super().see_ended(e)
@@ -123,11 +110,6 @@ class History(Cluster):
     # --- queries ---
 
     @functools.cached_property
-    def own_fields(self) -> set[str]:
-        """The kinds of messages with fields that the paper does not have."""
-        return {kind for (_, kind), fields in self.classes.items() if fields.own}
-
-    @functools.cached_property
     def has_other_methods(self) -> bool:
         """Whether servers have sent RPCs that the paper does not have, such as PreVotes."""
         return any(self.calls_of("other"))
@@ -136,13 +118,6 @@ class History(Cluster):
     def has_unexplained_successes(self) -> bool:
         """Whether a field with an unknown meaning may limit what a success acknowledges."""
         return any(call.reply.unexplained for call in self.calls.values())
-
-    @functools.cached_property
-    def replies_are_reordered(self) -> bool:
-        return any(
-            call.held_back or (call.delivered and call.ended and call.delivered.time - call.ended.time > HELD_REPLY)
-            for call in self.calls.values()
-        )
 
     def as_sent(self, name: str, index: int | None) -> int:
         """Return the value that the solution sends for an index in one of the paper's fields."""

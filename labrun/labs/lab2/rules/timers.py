@@ -154,7 +154,7 @@ class Timers:
                 f"since {time_of(timer.first_heartbeat)}, last with a {call.sent.request.method} at {time_of(last)}; "
                 "reset the election timer at each request of the current leader (Figure 2, Followers)"
             )
-            question = "does the thread that starts elections wait for the newest timeout?"
+            question = "does an election wait for the newest timeout, and is an older Timer cancelled?"
             self._findings.warn("needless election", text, question=question)
 
     def _check_vote(self, timer: _Timer, term: int, e: j.Sent) -> None:

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterator
-from dataclasses import replace
 
 from labrun.labs.lab2 import diagnoses as raft
-from labrun.labs.lab2.diagnoses import elections, progress
+from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results
+from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results, stages
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -20,11 +19,10 @@ from labwatch.findings.finding import Detector, Finding, only_if
 
 
 def of_raft(*detectors: Detector[TrialIndex]) -> list[Detector[ServiceTrial]]:
-    """Return detectors whose findings say that they are about the Raft."""
+    """Return detectors whose findings say that they are about the Raft. They do not search the reference Raft."""
 
     def label(detector: Detector[TrialIndex], trial: ServiceTrial) -> Iterator[Finding]:
-        for found in detector.find(trial):
-            yield replace(found, observation=f"in the Raft: {found.observation}") if found.observation else found
+        return map(stages.in_the_raft, () if trial.evidence.trusts_base else detector.find(trial))
 
     return [Detector(functools.partial(label, d), d.kind, d.family, d.explains) for d in detectors]
 
@@ -36,10 +34,6 @@ def of_service(*detectors: Detector[ServiceIndex]) -> list[Detector[ServiceTrial
         return detector(trial.service)
 
     return [Detector(functools.partial(look, d), d.kind, d.family, d.explains) for d in detectors]
-
-
-def hangs(trial: ServiceTrial) -> bool:
-    return bool(service_progress.hanging(trial.service))
 
 
 DETECTORS: list[Detector[ServiceTrial]] = [
@@ -55,22 +49,16 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *of_service(service_results.answered_in_minority, service_progress.saved_data_grows),
     *general.WAITS,
     *of_service(
-        service_progress.waits_with_lock,
         service_progress.slow_step,
-        service_progress.service_stopped_reading,
-        service_progress.handler_waits,
-        service_progress.stays_with_an_old_leader,
-        service_progress.clerk_retries_in_vain,
         service_results.clerk_sent_nothing,
         service_results.contradicted_get,
         service_results.write_returned_early,
     ),
     *general.DISTORTIONS,
-    *only_if(hangs, *of_raft(*raft.SYMPTOMS, elections.no_lasting_leader)),
+    *only_if(lambda trial: trial.evidence.is_hang, *of_raft(*raft.SYMPTOMS)),
     *general.WAITING_LOOPS,
-    progress.untrimmed_log,
-    *of_service(operations.failed_operation),
-    progress.stalled_stage,
+    untrimmed_log,
+    *of_service(stages.stalled_operation, operations.failed_operation),
 ]
 
 INSPECTIONS: list[Detector[ServiceTrial]] = [

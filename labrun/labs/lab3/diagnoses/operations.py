@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import replace
 from itertools import islice
 from typing import Any
@@ -13,7 +13,7 @@ from kvraft._harness.contradictions import first_contradiction
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.apply_messages import receipts_in
-from labrun.labs.lab2.diagnoses.progress import LAST_PHASE, WITHOUT_STATE
+from labrun.labs.lab2.diagnoses.stages import WITHOUT_STATE
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
@@ -27,22 +27,10 @@ State = StateIndex[RaftCall]
 
 @detects("failed operation", STALL)
 def failed_operation(service: ServiceIndex) -> Iterator[Finding]:
-    """An operation has a wrong result, or hangs although the Raft works."""
+    """An operation has a wrong result."""
     state, evidence = service.trial.state, service.trial.evidence
     if state and evidence.error and evidence.failure not in WITHOUT_STATE:
-        follow = _hanging_operation if evidence.is_hang else _wrong_result
-        if facts := list(follow(state, service)):
-            yield Finding(facts=facts)
-
-
-def _hanging_operation(state: State, service: ServiceIndex) -> Iterator[Fact]:
-    has_leader = any(call.sent.time > state.end - LAST_PHASE for call in service.trial.calls_of("append"))
-    operation = next((o for o in service.operations if o.returned == math.inf), None)
-    if has_leader and operation and (service.applied_entries(operation) or not service.entries(operation)):
-        yield from _follow(state, service, operation)
-    elif operation and service.trial.evidence.failure == "duty" and (last := service.answer(operation)):
-        facts = islice(_facts_of_clerk(state, last, with_decision=True), 1)
-        yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
+        yield Finding(facts=list(_wrong_result(state, service)))
 
 
 def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
@@ -52,19 +40,19 @@ def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
     if contradiction is None or answer is None:
         finished = [o for o in service.operations if o.returned <= state.end]
         if suspects := [o for o in finished if o.key in service.wrong_keys] or finished:
-            yield from _follow(state, service, suspects[-1])
+            yield from follow(state, service, suspects[-1])
         return
     get, write, kind = contradiction
     effects = list(effects_of(state, answer.server, write, get.returned)) if kind != "replaced" else []
     yield from (fact for fact, _ in effects[-2:])
     if kind == "missing" and effects and effects[-1][1]:  # only the Get lacks the value
-        yield from _follow(state, service, get)
+        yield from follow(state, service, get)
     elif kind == "missing" and effects:
         yield from _snapshot_without(state, service, write)
     else:
-        yield from _follow(state, service, service.lost_write(contradiction) or write, answer.server)
+        yield from follow(state, service, service.lost_write(contradiction) or write, answer.server)
     if kind == "missing" and not effects and not service.entries(get):
-        yield from _follow(state, service, get)
+        yield from follow(state, service, get)
 
 
 def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
@@ -80,8 +68,18 @@ def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> 
 def effects_of(state: StateIndex[Any], server: int, write: Operation, until: float) -> Iterator[tuple[Fact, int]]:
     """The changes in how often a server's value for the key contained the write's value, each with the new count."""
     counts: dict[Path, int] = {}  # by the place of a value
+    owner = emptied = None
     for change in changes_of_service(state, server, write.key, until):
         if not write.value or change.time < write.called:
+            continue
+        if change.owner != owner and any(counts.values()):
+            fields = {path[0] for path, count in counts.items() if count}
+            if loss := _lost_in_restart(state, change.owner, fields, write):
+                yield loss, 0
+                counts.clear()
+                emptied = change.owner
+        owner = change.owner
+        if owner == emptied:
             continue
         replaced = {path: "" for path in counts if change.start is None and path[: len(change.path)] == change.path}
         for path, text in (replaced | values_for(change, write.key)).items():
@@ -91,6 +89,16 @@ def effects_of(state: StateIndex[Any], server: int, write: Operation, until: flo
                 restart = " after the restart" if change.is_initial and change.origin.stack else ""
                 said = f"{path_text(path)} {'now contains' if count else 'no longer contains'} {value}{restart}"
                 yield replace(state.fact(change), text=said), count
+
+
+def _lost_in_restart(state: StateIndex[Any], owner: Owner, fields: Container[object], write: Operation) -> Fact | None:
+    """The last line of a restart that set one of the fields, if neither it nor the log has brought a value back."""
+    changes = [c for c in state.recording.changes if c.owner == owner and c.field in fields]
+    made = max((n for n, change in enumerate(changes) if change.is_initial and len(change.path) == 1), default=None)
+    if made is None or any(write.value in text for c in changes[made:] for text in values_for(c, write.key).values()):
+        return None
+    text = f"had {value_text(write.value)} before its restart, and not after it; {changes[made].field} was last set"
+    return replace(state.fact(changes[made]), text=text)
 
 
 def changes_of_service(state: StateIndex[Any], server: int, key: str, until: float) -> list[Change]:
@@ -120,7 +128,7 @@ def _text(value: Value) -> str:
     return value if isinstance(value, str) else "".join(map(_text, parts))
 
 
-def _follow(state: State, service: ServiceIndex, operation: Operation, server: int | None = None) -> Iterator[Fact]:
+def follow(state: State, service: ServiceIndex, operation: Operation, server: int | None = None) -> Iterator[Fact]:
     """An operation's command, its execution at a server (by default the one that took it), and how it ended."""
     entries = service.applied_entries(operation) or service.entries(operation) or service.unrecognised(operation)
     last = service.answer(operation)
@@ -142,14 +150,14 @@ def _follow(state: State, service: ServiceIndex, operation: Operation, server: i
             yield state.decided(later[-1])
     if last is not None:
         if not entries:
-            yield from last_decision_for(state, last)
+            yield from last_decisions(state, last)
         facts = _facts_of_clerk(state, last, with_decision=not is_regular)
         yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
 
 
-def last_decision_for(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
+def last_decisions(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
     """The last decision of a handler of this method while the server had the request."""
-    decisions = [d for d in state.recording.decisions if d.owner[:2] == ("service", call.server)]
+    decisions = [d for d in state.recording.decisions if d.owner.server == call.server and d.owner.part != "server"]
     during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]
     threads = [d.ident for d in during if d.line.function == call.method.rpartition(".")[2]]
     if threads:

@@ -7,7 +7,7 @@ without an effect, for a mistake are left out: a group rightly does both for a k
 from __future__ import annotations
 
 from labrun.labs.lab2 import diagnoses as raft
-from labrun.labs.lab2.diagnoses import elections, progress
+from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress
 from labrun.labs.lab4.diagnoses import hangs, invariants, results
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
@@ -17,13 +17,9 @@ from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import Detector, only_if
 from labwatch.grouped_trial import in_each_group
 
-OF_STALLED_RAFT: list[Detector[GroupTrial]] = [
-    *of_raft(*raft.SYMPTOMS, elections.no_lasting_leader),
-    progress.stalled_stage,
-]
-OF_SAVED_DATA: list[Detector[GroupTrial]] = [*of_service(service_progress.saved_data_grows), progress.untrimmed_log]
+OF_SAVED_DATA: list[Detector[GroupTrial]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
 
-DETECTORS_OF_CONTROLLER: list[Detector[ShardedTrial]] = [
+DETECTORS: list[Detector[ShardedTrial]] = [
     *general.WITHOUT_JOURNAL,
     circumstances.incomplete_journal,
     *general.PITFALLS,
@@ -33,15 +29,14 @@ DETECTORS_OF_CONTROLLER: list[Detector[ShardedTrial]] = [
     *in_each_group(*only_if(GroupTrial.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
-    *in_each_group(*of_service(service_progress.service_stopped_reading, service_progress.handler_waits)),
     *in_each_group(*general.DISTORTIONS),
-    *in_each_group(*only_if(GroupTrial.is_stalled, *OF_STALLED_RAFT)),
     *only_if(invariants.has_failed_by_controller_history, invariants.wrong_controller_history),
+    results.saved_too_much,
     results.wrong_configuration,
+    results.wrong_result,
+    hangs.hanging_operation,
 ]
-"""For part 4A."""
 
-DETECTORS: list[Detector[ShardedTrial]] = [*DETECTORS_OF_CONTROLLER, results.wrong_result, hangs.hanging_operation]
 
 INSPECTIONS: list[Detector[ShardedTrial]] = [
     *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),

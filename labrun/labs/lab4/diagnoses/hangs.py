@@ -1,4 +1,7 @@
-"""The facts behind an operation that hangs although all Rafts work: the configurations and the transfers of the groups.
+"""The stages of an operation in lab 4. The first one that has not happened explains a hang.
+
+Each group's servers work as in lab 3, the newest configuration reaches each group, the shard reaches its owner, and the
+clerk asks the owner's leader and accepts its reply.
 
 The failure's message already has the key's owner and its answers (shardkv/_harness/hangs.py).
 """
@@ -11,13 +14,17 @@ from dataclasses import replace
 from itertools import chain, islice
 from typing import TYPE_CHECKING, cast
 
-from labrpc.harness.wording import counted, time_of
-from labrun.labs.lab3.diagnoses.operations import last_decision_for
+from labrpc.harness.wording import counted, joined, time_of
+from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
+from labrun.labs.lab3.diagnoses import stages
+from labrun.labs.lab3.diagnoses.operations import last_decisions
 from labrun.labs.lab4.diagnoses.configurations import configurations_in
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labrun.labs.lab4.ownership import configs_in_replies
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.finding import STALL, Finding, detects, first_missing
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
+from labwatch.groups import in_group
 from labwatch.state.recording import Owner
 from labwatch.state.values import Object, path_text
 from labwatch.trial_model import Call
@@ -32,34 +39,65 @@ MAX_LINKS = 3  # pairs of groups whose Calls are described
 
 @detects("hanging operation", STALL)
 def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
-    """Say what the groups have last asked of each other, and show the configuration that each has reached."""
-    hang: Hang | None = trial.evidence.harness.hang
-    if hang is None or hang.operation is None or hang.config is None:
+    if not trial.evidence.is_hang:
         return
-    groups = sorted(trial.shard_groups, key=lambda group: group.numbers != hang.awaited)
+    hang: Hang | None = getattr(trial.evidence.harness, "hang", None)  # part 4A has none
+    groups = sorted(trial.of_groups.values(), key=lambda group: hang is None or group.numbers != hang.awaited)
+    views = {group: stages.Hang(group.service) for group in groups}
+
+    def missing_in(group: GroupTrial, found: Finding | None) -> Iterator[Finding]:
+        if found and found.observation:
+            yield in_group(found, group.numbers, group.name) if len(groups) > 1 else found
+
+    for group, view in views.items():
+        yield from missing_in(group, first_missing(stages.OF_SERVERS, view))
+    if hang and hang.config:
+        serving = [group for group in groups if group.serves_shards]
+        for group in serving:  # a group that refuses all requests gets no new entry from them
+            yield from missing_in(group, first_missing([has_entry_of_its_term], views[group].phase))
+        yield from _shard_has_not_arrived(trial, serving, hang.config.Num, views[groups[0]])
+    of_clerk = first_missing(stages.OF_CLERK, views[groups[0]])
+    if of_clerk and groups[0].serves_shards and not views[groups[0]].calls:
+        of_clerk = replace(
+            of_clerk, question="does it ask the controller for the newest configuration after a refusal?"
+        )
+    yield from missing_in(groups[0], of_clerk)
+
+
+def _shard_has_not_arrived(
+    trial: ShardedTrial, groups: list[GroupTrial], newest: int, of_owner: stages.Hang
+) -> Iterator[Finding]:
+    """A group has not got the newest configuration, or the groups still try to move a shard, or never have."""
     links = _calls_between_groups(trial)
     current = [calls for calls in links if (calls[-1].returned or trial.end) > trial.end - LATELY][:MAX_LINKS]
+    fetched = {group: _newest_fetched(trial, group) for group in groups if group.leader is not None}
+    behind = [f"{group.name} only {number}" for group, number in fetched.items() if number < newest]
+    said = [f"the controller has {counted(newest, 'configuration')}, and has sent {joined(behind)}"] if behind else []
     if current:
-        said = f"the groups still call each other: {'; '.join(_describe_link(trial, calls) for calls in current)}"
-    elif links:
-        said = f"no group has called another in the last {LATELY:g} s. Before, {_describe_link(trial, links[0][-1:])}"
-    else:
-        said = "no group has ever called another" if hang.config.Num > 1 else ""
-    if trial.state is None:
-        yield Finding(said)
-        return
-    state = trial.state
-    of_clerk = [call for call in trial.evidence.harness.clerk_calls if call.operation is hang.operation]
-    of_leader = [call for call in of_clerk if call.server in {group.leader for group in groups}]
-    # Each group's first fact comes first, and its second one last.
-    of_groups = [_configuration_of(state, group, hang.config.Num) for group in groups]
-    facts = chain(
-        *(islice(facts, 1) for facts in of_groups),
-        islice(last_decision_for(state, (of_leader or of_clerk)[-1]), 1) if of_clerk else (),
-        *(_decision_of_handler(state, _most_telling(trial, calls)) for calls in current),
-        *(islice(facts, 1) for facts in of_groups),
-    )
-    yield Finding(said, facts=list(facts))
+        said.append(f"the groups still call each other: {'; '.join(_describe_link(trial, calls) for calls in current)}")
+    elif behind and links:
+        said.append(f"the last Call between groups: {_describe_link(trial, links[0][-1:])}")
+    elif not links and not behind and newest > 1 and of_owner.to_leader:
+        said.append(f"all groups have got configuration {newest}, but no group has ever called another")
+    facts: list[Fact] = []
+    if state := trial.state:  # each group's first fact comes first, and its second one last
+        of_groups = [_configuration_of(state, group, newest) for group in groups]
+        facts += chain(
+            *(islice(each, 1) for each in of_groups),
+            *(islice(last_decisions(state, call), 1) for call in of_owner.to_leader[-1:]),
+            *(_decision_of_handler(state, _most_telling(trial, calls)) for calls in current),
+            *(islice(each, 1) for each in of_groups),
+        )
+    if said:
+        places = [] if current else groups[0].service.places.readers("Query")[:1]
+        yield Finding("; ".join(said), places=places, facts=facts)
+    of_owner.facts = [*of_owner.facts, *facts]
+
+
+def _newest_fetched(trial: ShardedTrial, group: GroupTrial) -> int:
+    """The number of the newest configuration in the controller's replies to a group's servers."""
+    replies = [call.ended for call in trial.calls.values() if call.ended and call.sent.server in group.numbers]
+    return max((number for _, number, _ in configs_in_replies(replies, next(iter(trial.of_groups)))), default=0)
 
 
 def _calls_between_groups(trial: ShardedTrial) -> list[list[Call]]:
@@ -119,7 +157,7 @@ def _configuration_of(state: StateIndex[Call], group: GroupTrial, newest: int) -
         return
     path = max(found, key=found.__getitem__)
     changes = [c for c in state.changes[owner] if c.path == (*path, "Num")[: len(c.path)] and c.time <= state.end]
-    text = f"leads {group.name}, and has had configuration {found[path]} in {path_text(path)} since then"
+    text = f"leads {group.name}, and has configuration {found[path]} in {path_text(path)}"
     yield replace(state.fact(changes[-1]), text=text, callers=0)
     if found[path] < newest:
         since = state.end - LATELY

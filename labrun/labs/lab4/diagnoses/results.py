@@ -79,7 +79,7 @@ def _way_of_value(
         servers = [answer.server] if answer and answer.server in group.numbers else group.numbers
         of_servers = ([fact for fact, _ in effects_of(state, server, write, get.returned)] for server in servers)
         effects = min(filter(None, of_servers), key=lambda facts: facts[0].time, default=[])
-        yield from effects[:1] + effects[1:][1 - MAX_EFFECTS :]
+        yield from reversed(effects[:1] + effects[1:][1 - MAX_EFFECTS :])
         if not effects:
             yield from _first_value_after(state, servers[0], write, get.returned)
 
@@ -95,11 +95,14 @@ def _first_value_after(state: StateIndex[Call], server: int, write: Operation, u
 
 @detects("wrong configuration", STALL)
 def wrong_configuration(trial: ShardedTrial) -> Iterator[Finding]:
-    """A test of the controller has rejected its last Query. Show how the servers made that configuration."""
-    state, history = trial.state, trial.evidence.harness.controller_history
-    config = next((operation.result for operation in reversed(history) if operation.result), None)
-    if state is None or config is None or trial.shard_groups or trial.evidence.failure != "wrong result":
+    """A test of the controller has rejected a configuration. Show how the servers made it."""
+    state, harness = trial.state, trial.evidence.harness
+    if state is None or trial.shard_groups or trial.evidence.failure != "wrong result":
         return
+    results = [operation.result for operation in harness.controller_history if operation.result]
+    if not results:
+        return
+    config = (harness.rejected or results)[-1]
     facts: dict[str, Fact] = {}  # by text, because the servers do the same unless they disagree
     places: dict[Owner, Path] = {}  # of the configuration
     for change in (c for c in state.recording.changes_until(state.end) if c.owner.part == "controller"):
@@ -113,3 +116,17 @@ def wrong_configuration(trial: ShardedTrial) -> Iterator[Finding]:
                 text = f"{path_text(path)} is configuration {config.Num}, with the Shards {shards}"
                 facts.setdefault(text, replace(state.fact(change), text=text))
     yield Finding(facts=list(facts.values()))
+
+
+@detects("shards not deleted", SYMPTOM)
+def saved_too_much(trial: ShardedTrial) -> Iterator[Finding]:
+    """All groups together have saved more than the test allows."""
+    groups = trial.shard_groups
+    if trial.evidence.failure != "snapshot too large" or any(group.has_saved_too_much() for group in groups):
+        return
+    sizes = []
+    for group in groups:
+        saves = [known.saves[-1] for known in group.servers.values() if known.saves]
+        sizes.append(f"{group.name} {sum(each.snapshot for each in saves)} and {sum(each.state for each in saves)}")
+    question = "does the old owner delete a shard when the new one has it?"
+    yield Finding(f"the bytes of snapshots and of Raft state are: {'; '.join(sizes)}", question)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 
-from labrun.labs.lab3.diagnoses.service_progress import LONG
+from labrun.labs.lab3.diagnoses.stages import LONG
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch.findings.evidence import Evidence
 from labwatch.grouped_trial import GroupedTrial
@@ -33,18 +33,6 @@ class GroupTrial(ServiceTrial):
         lately = (each for each in self.leaderships() if each.last > self.end - LONG and each.server in self.live)
         newest = max(lately, key=lambda leadership: leadership.term, default=None)
         return newest.server if newest else None
-
-    def is_stalled(self) -> bool:
-        """Whether the test hangs, and a majority has no lasting leader, or one that does not apply its commands."""
-        since = self.end - LONG
-        connected = [server for server in self.numbers if self.servers[server].was_connected(since, self.end)]
-        if not self.evidence.is_hang or len(connected) <= self.n // 2:
-            return False
-        terms = {leadership.term for leadership in self.leaderships() if leadership.last > since}
-        if len(terms) != 1:
-            return True
-        own = [took for took in self.accepted if took.term in terms and took.time < since]
-        return bool(own) and own[-1].server not in self.put.get(own[-1].index or 0, {})
 
     def has_saved_too_much(self) -> bool:
         """Whether the test has failed because of the size of this group's log or snapshot."""

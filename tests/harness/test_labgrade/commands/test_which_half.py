@@ -57,7 +57,7 @@ def write_solution(folder: Path, raft: str, clerk: str) -> None:
 def test_pytest_names_the_half_that_fails(lab: Lab, raft: str, clerk: str, verdict: str) -> None:
     write_solution(lab.pytester.path / "mine", raft, clerk)
     result = lab.run_quick("--service=mine", "--sim", "--seed=3", "--which-half", source=ONE_APPEND)
-    result.stdout.fnmatch_lines([f"    likely cause: {verdict}"])
+    result.stdout.fnmatch_lines(["*- likely causes -*", verdict])
     result.stdout.no_fnmatch_line("add --which-half*")
 
 

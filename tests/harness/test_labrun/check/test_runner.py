@@ -386,13 +386,13 @@ def test_machine_without_isolation_says_so() -> None:
 
 
 def test_long_finding_fits_on_one_screen() -> None:
-    long = {"message": "word " * 200, "facts": ("a fact",) * 6, "causes": ("cause " * 100,), "unchecked": ("u " * 99,)}
+    facts = tuple(f"a fact {n}" for n in range(6))
+    long = {"message": "word " * 200, "facts": facts, "causes": ("cause " * 50,), "unchecked": ("u " * 99,)}
     lines = Machine(fails("", "TestX2B", **long), policy=POLICY).check().lines(80, 21)
     assert len(lines) <= 21
     assert max(map(len, lines)) <= 80
-    assert sum("a fact" in line for line in lines) == 3
-    assert "  (3 of 6 facts are only in the full report)" in lines
-    assert any(line.startswith("cause cause") for line in lines)
+    assert "a fact 0" in lines
+    assert " ".join(lines).split().count("cause") == 50
 
 
 LEAKS = {

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from conftest import Lab, needs_fork
-from labrun.items.last_screen import count_rows, fit_failure
+from labrun.items.last_screen import count_rows, fit_failure, rows_of
 from labrun.items.wrapping import wrap
 from labrun.record import Record
 from support.changes import INHERITED, changed
@@ -99,33 +99,36 @@ def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
             while data := terminal.read(4096):
                 output += data
     lines = output.decode().splitlines()
-    sentences = [line for line in lines if "word" in line and not line.startswith((">", "FAILED"))]
+    sentences = [line for line in lines if "word" in line and not line.startswith(("    raise ", "FAILED"))]
     assert max(map(len, sentences)) <= 80
     assert sum("word29" in line for line in sentences) == 3  # at once, in the traceback, and at the end
     assert lines.count("pytest -m 2A -k TestFirst2A --sim --seed 5") == 1
     assert (lab.pytester.path / "junit.xml").read_text().count(WORDS) >= 2
 
 
-@pytest.mark.parametrize(("fact_words", "kept"), [(3, [0, 1, 2, 3, 4, 5]), (15, [0, 2, 4, 5]), (60, [2]), (200, [])])
+@pytest.mark.parametrize(("fact_words", "kept"), [(3, [0, 1, 2, 3, 4, 5]), (15, [0, 2, 4, 5]), (60, [2])])
 @pytest.mark.parametrize("message_lines", [1, 40])
 def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, kept: list[int], message_lines: int) -> None:
     facts = tuple(f"{n}.000 s {'change ' * fact_words}(raft.py:{n})" for n in range(6))
     repeat = f"pytest --raft {'folder/' * 12}raft.py"
-    record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS,) * 5, repeat=repeat)
+    record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS, WORDS * 3), repeat=repeat)
     screen = fit_failure(record, "\n".join([WORDS] * message_lines), 80, 20)
-    lines = ["title", *screen.message, *screen.facts, "title", *screen.causes]
-    assert count_rows([*lines, "title", record.repeat], 80) <= 20
+    assert count_rows(["title", *screen.message, *rows_of(screen.sections, 80)], 80) <= 20
     assert screen.message[0].startswith("word0 word1")
-    assert screen.causes[0].startswith("word0 word1")
-    count = [f"({6 - len(kept)} of 6 facts are only in the full report)"] if len(kept) < 6 else []
-    assert " ".join(screen.facts).split() == " ".join([*(facts[n] for n in kept), *count]).split()
-    assert not screen.has_all_causes
+    assert [text for _, text in screen.sections] == [WORDS, "\n".join(facts[n] for n in kept), repeat]
+    omitted = [line for _, text in screen.omitted for line in text.split("\n")]
+    assert omitted == [WORDS * 3, *(facts[n] for n in range(6) if n not in kept)]
+
+
+def test_tiny_terminal_keeps_the_cause_and_the_most_telling_fact() -> None:
+    record = failure(facts=("filler", "the line"), fact_ranks=(1, 0), causes=(WORDS,))
+    assert fit_failure(record, WORDS, 80, 3).sections == [("likely causes", WORDS), ("facts", "the line")]
 
 
 @pytest.mark.parametrize(("advice", "shown"), [("", []), ("; see f (raft.py:7)", ["see f (raft.py:7)"])])
 def test_broken_rule_is_not_repeated_as_a_likely_cause(advice: str, shown: list[str]) -> None:
     record = failure(cause="paper", message="two votes", causes=(f"the paper forbids this: two votes{advice}", "other"))
-    assert fit_failure(record, record.message, 80, 20).causes == [*shown, "other"]
+    assert fit_failure(record, record.message, 80, 20).sections == [("likely causes", "\n".join([*shown, "other"]))]
 
 
 def test_message_with_line_breaks_keeps_both_values() -> None:
@@ -137,21 +140,22 @@ def test_message_with_line_breaks_keeps_both_values() -> None:
 
 
 @pytest.mark.slow
-def test_facts_stand_directly_below_the_message(lab: Lab) -> None:
+def test_last_screen_has_the_line_and_its_values(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
     )
     result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
-    message, fact, *rest = visible(result.outlines).partition("first failure, TestInitialElection2A")[2].split("\n")[1:]
-    assert message.startswith("IndexError: list index out of range")
-    assert fact.startswith("  ")
-    assert "currentTerm" in " ".join([fact, *rest])
+    end = visible(result.outlines).partition("first failure, TestInitialElection2A")[2]
+    assert re.search(r"IndexError: .* \| return self\.log\[.*currentTerm =\s+\d", end, re.DOTALL)
 
 
-def test_tall_terminal_shows_the_whole_failure() -> None:
-    screen = fit_failure(failure(facts=(WORDS,), causes=(WORDS, WORDS)), WORDS, 80, 50)
-    assert " ".join([*screen.message, *screen.facts, *screen.causes]).split() == WORDS.split() * 4
-    assert screen.has_all_causes
+def test_tall_terminal_shows_the_whole_failure_and_quotes_each_line_once() -> None:
+    record = failure(
+        causes=("a", "b"), code="raft.py:7 | x = 1", facts=("c", "d"), fact_code=("7 | x = 1", "9 | y = 2")
+    )
+    screen = fit_failure(record, WORDS, 80, 50)
+    assert screen.sections == [("likely causes", "a\n    raft.py:7 | x = 1\nb"), ("facts", "c\nd\n    9 | y = 2")]
+    assert not screen.omitted
 
 
 def test_wrap_keeps_words_units_and_commands_whole() -> None:

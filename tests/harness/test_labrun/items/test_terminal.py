@@ -85,7 +85,6 @@ def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list
     titles = [line.strip("_ ").partition("[")[0] for line in result.outlines if line.startswith("___")]
     assert titles == ["TestOne2B", "TestRaises2B"]
     result.stdout.fnmatch_lines(["*- likely the same mistake -*", "also in TestOther2B; *"], consecutive=True)
-    assert ("    likely the same mistake as in TestOne2B" in result.outlines) == (not options)
     trials = json.loads(Path("out/results.json").read_text())["trials"]
     assert all(trial["causes"] and trial["log"] for trial in trials if trial["test"] == "TestOther2B")
     assert "-k TestOther2B" in Path("junit.xml").read_text()

@@ -103,7 +103,7 @@ def test_pytest_compares_only_the_own_pieces(lab: Lab) -> None:
         "the sharded service makes the difference: with the reference solutions for the other pieces, your controller "
         "passes 5 trials, and your sharded service fails with seed 3"
     )
-    result.stdout.fnmatch_lines([f"    likely cause: {verdict}"])
+    result.stdout.fnmatch_lines(["*- likely causes -*", verdict])
 
 
 @pytest.mark.parametrize(

@@ -165,9 +165,9 @@ def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
     result.stdout.fnmatch_lines(
         [
             "    the machine was too busy to judge; the test ended with: no leader",
-            "    likely cause: the machine did not let the test run for *: use a smaller -n, *--sim",
-        ],
-        consecutive=True,
+            "*- likely causes -*",
+            "the machine did not let the test run for *: use a smaller -n, *--sim",
+        ]
     )
 
 

@@ -60,7 +60,7 @@ def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch:
         )  # a fork keeps its hashes
         result.assert_outcomes(failed=1)
         output = result.stdout.str()
-        events = output.split("the test so far -")[1].split("---- repeat with")[0]
+        events = output.split("LabFailure: ", 1)[1].split("---- repeat with")[0]
         seen.add((re.search(r"LabFailure: .*", output)[0], events))  # type: ignore[index]
     assert len(seen) == 1
 
@@ -70,9 +70,9 @@ def test_repeat_command_contains_sim_option(lab: Lab) -> None:
     result = sim(lab, "--raft", "raft.skeleton", "--seed", "5", "-k", "TestReElection2A")
     result.stdout.fnmatch_lines(
         [
-            "> *leader1 = cfg.checkOneLeader()",
+            "*tests/test_2a.py:*: in TestReElection2A",
+            "    leader1 = cfg.checkOneLeader()",
             "E *LabFailure: expected one leader, got none: *",
-            "*tests/test_2a.py:*: LabFailure",
             "pytest -m 2A -k TestReElection2A --raft raft.skeleton --sim --seed 5",
         ]
     )

@@ -162,7 +162,7 @@ def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     lab.solution(SPINS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=STANDS_STILL + UNTIL_FOUND)
     loop = "the loop at mine.py:10, in ticker, never waits: *"
-    result.stdout.fnmatch_lines([f"  warning: {loop}", "    no leader", f"    likely cause: {loop}"])
+    result.stdout.fnmatch_lines([f"  warning: {loop}", "    no leader", "*- likely causes -*", loop])
     assert "too busy" not in result.stdout.str()
 
 

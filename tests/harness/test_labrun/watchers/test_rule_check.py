@@ -123,7 +123,7 @@ def test_hunt_fails_for_an_extended_rule_only_if_it_counts(lab: Lab, extended: s
 
 @pytest.mark.parametrize(
     ("how", "last_line"),
-    [("", "*1 passed, *1 got a warning in *"), ("--paper-rules=off", "*1 passed, * deselected in *")],
+    [("", "*1 passed, *1 with a lab warning in *"), ("--paper-rules=off", "*1 passed, * deselected in *")],
 )
 def test_last_line_counts_trials_with_warnings(lab: Lab, how: str, last_line: str) -> None:
     raft = BROKEN / "draws_its_timeout_once.py"

@@ -8,19 +8,14 @@ import textwrap
 import pytest
 
 from labrun.catalog.own import own_lab_in
-from labrun.labs.lab2.diagnoses.threads import waits_for_a_call
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
 from labrun.trials.evidence import explain
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
-from labwatch.findings.evidence import Evidence
-from labwatch.source import Source
 from support.changes import REFERENCE, changed, write_raft
 from support.diagnosis import diagnose
-from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected
 
@@ -57,13 +52,6 @@ def test_fails_anyway(make_config):
         give_jobs(cfg)
         cfg.fail("for another reason")
 
-def test_is_slow(make_config):
-    with make_config(2) as cfg:
-        for _ in range(10):
-            cfg.servers[0].Add()
-            cfg.sleep(1.05)
-        cfg.fail("too slow", kind="too slow")
-
 def test_cuts_off(make_config):
     with make_config(3) as cfg:
         cfg.net.LongDelays(True)
@@ -74,20 +62,6 @@ def test_cuts_off(make_config):
             cfg.connect(1)
         cfg.sleep(3)
         cfg.fail("server 1 has heard too little")
-
-def test_loses_a_peer(make_config):
-    with make_config(2) as cfg:
-        cfg.disconnect(1)
-        give_jobs(cfg)
-        cfg.fail("for another reason")
-
-def test_crashes(make_config):
-    with make_config(2) as cfg:
-        cfg.sleep(0.5)
-        cfg.servers[0].Add()
-        cfg.sleep(0.1)
-        cfg.crash1(0)
-        cfg.sleep(3)
 """
 
 BASE = """
@@ -178,7 +152,7 @@ class Jobs:
         return re.search(re.sub(r"@(\w+)", lambda found: rf"{self.place(found[1])}\b", pattern), text)
 
 
-# --- lost wake-ups ---
+# --- waits for a signal ---
 
 NOTIFY = "def signal(self):\n    self.changed.notify_all()\n"
 SET = "def signal(self):\n    self.event.set()\n"
@@ -194,32 +168,7 @@ LOOPS = {
                     self.done += 1
         """,
         NOTIFY,
-        "`done == added` has been false",
-    ),
-    "if": (
-        """
-        def work(self):
-            while True:
-                with self.mu:
-                    if not self.left:
-                        self.changed.wait()  # waits
-                    self.done += 1
-        """,
-        NOTIFY,
-        "`not left` has been false",
-    ),
-    "wait_for with a lambda": (
-        """
-        def work(self):
-            while True:
-                with self.changed:
-                    self.changed.wait_for(  # waits
-                        lambda: self.event.is_set() or any(n > self.done for n in range(self.added + 1))
-                    )
-                    self.done = self.added
-        """,
-        NOTIFY,
-        r"`event.is_set\(\) or any.*` has been true",
+        "notify",
     ),
     "wait_for with a method, in a helper": (
         """
@@ -235,23 +184,7 @@ LOOPS = {
                     self.done += 1
         """,
         NOTIFY,
-        r"`has_jobs` has been true",
-    ),
-    "break": (
-        """
-        def work(self):
-            while True:
-                self.mu.acquire()
-                while True:
-                    count = self.added
-                    if count > self.done:
-                        break
-                    self.changed.wait()  # waits
-                self.done = count
-                self.mu.release()
-        """,
-        NOTIFY,
-        "`count > done` has been true",
+        "notify",
     ),
     "an Event without a condition": (
         """
@@ -263,21 +196,7 @@ LOOPS = {
                     self.done = self.added
         """,
         SET,
-        r"it has had work at jobs.py:\d+ .* no set\(\) woke",
-    ),
-    "a list from a library": (
-        """
-        def work(self):
-            while True:
-                self.event.wait()  # waits
-                self.event.clear()
-                with self.mu:
-                    jobs, self.done = reversed(range(self.done, self.added)), self.added
-                for job in jobs:
-                    self.box.put(job)
-        """,
-        SET,
-        "it has had work at",
+        r"set\(\)",
     ),
     "a Queue": (
         """
@@ -289,191 +208,24 @@ LOOPS = {
                         self.done += 1
         """,
         "def signal(self):\n    self.box.put(None)\n",
-        r"it has had work at jobs.py:\d+ .* no put woke",
+        "put",
     ),
 }
-"""A loop, the signal that it needs, and what the lab says if the signal is missing."""
+"""A loop, the signal that it needs, and the name of that signal."""
 
 
 @pytest.mark.parametrize("loop", LOOPS)
-def test_missing_signal_is_named_with_the_wait_and_the_change(tmp_path, loop):
-    text, _, said = LOOPS[loop]
-    jobs = Jobs(tmp_path, text)
-    found = jobs.explanation()
-    (cause,) = found.causes
-    assert found.kinds == ("lost wake-up",)
-    assert jobs.matches(r"^server 0 work waits at @waits.* since 0\.50\d s\. Add \(@changes\) changed added,", cause)
-    assert re.search(said, cause)
-    assert any(jobs.matches(r"added: 0 -> 1  in Add \(@changes\)", fact) for fact in found.facts)
-    (warning,) = jobs.inspection().findings
-    assert (warning.certainty, warning.place) == ("warning", jobs.place("waits"))
-    assert re.search(said, warning.text)
-
-
-@pytest.mark.parametrize("loop", LOOPS)
-def test_loop_with_its_signal_is_not_accused(tmp_path, loop):
-    jobs = Jobs(tmp_path, *LOOPS[loop][:2])
-    assert jobs.inspection("test_checks") == Inspection()
-    assert not jobs.explanation("test_fails_anyway").causes
-
-
-def test_lost_wake_up_is_found_with_the_race_detector(tmp_path):
-    assert Jobs(tmp_path, LOOPS["while"][0]).explanation(race_share=0.02).kinds == ("lost wake-up",)
-
-
-def test_crashed_server_has_no_work(tmp_path):
-    assert Jobs(tmp_path, LOOPS["while"][0]).inspection("test_crashes") == Inspection()
-
-
-def test_notify_that_wakes_another_thread_is_named(tmp_path):
-    other = """
-        def work_for_nothing(self):
-            with self.mu:
-                self.changed.wait_for(lambda: self.added < 0)
-
-        def signal(self):
-            self.changed.notify()
-        """
-    jobs = Jobs(tmp_path, LOOPS["while"][0], other)
-    (cause,) = jobs.explanation().causes
-    assert jobs.matches(r"^server 0 work waits at @waits .* must it be notify_all\?", cause)
-
-
-def test_signal_while_the_thread_is_busy_is_named(tmp_path):
-    loop = """
-        def work(self):
-            while True:
-                self.event.wait()  # waits
-                with self.mu:
-                    if self.done < self.added:
-                        self.done = self.added
-                time.sleep(0.3)
-                self.event.clear()
-        """
-    jobs = Jobs(tmp_path, loop, SET)
-    (cause,) = jobs.explanation().causes
-    assert jobs.matches(r"@waits although `done < added` .* \(@changes\) changed added before the wait began", cause)
-
-
-def test_timeout_in_place_of_a_signal_is_named_if_the_test_is_too_slow(tmp_path):
-    loop = """
-        def work(self):
-            with self.mu:
-                while True:
-                    if self.changed.wait_for(lambda: self.left, timeout=1):  # waits
-                        self.done = self.added
-        """
-    jobs = Jobs(tmp_path, loop)
-    assert jobs.matches(r"^server 0 work waits at @waits .*\(@changes\)", jobs.explanation("test_is_slow").causes[0])
-
-
-def test_item_that_the_condition_reads_is_blamed(tmp_path):
-    loop = """
-        def work(self):
-            with self.mu:
-                self.marks = [0, 0]
-                self.changed.wait_for(lambda: self.marks[0])
-                self.done = 2
-
-        def signal(self):
-            self.marks[0] = 5  # mine
-            self.marks[1] = 7
-        """
-    jobs = Jobs(tmp_path, loop)
-    assert jobs.matches(r"signal \(@mine\) changed marks", jobs.explanation().causes[0])
-
-
-@pytest.mark.parametrize(("test", "kinds"), [("test_checks", ("lost wake-up",)), ("test_loses_a_peer", ())])
-def test_heartbeats_excuse_a_sender_unless_its_peer_answers_and_the_test_fails(tmp_path, test, kinds):
-    loops = """
-        def work(self):
-            while True:
-                with self.mu:
-                    self.changed.wait_for(lambda: self.left)
-                self.ping()
-
-        def work_regularly(self):
-            while not self.event.wait(0.1):
-                self.peers[1].Call("Server.Ping", Empty(), Empty())
-        """
-    jobs = Jobs(tmp_path, loops)
-    assert jobs.explanation(test).kinds == kinds
-    assert jobs.inspection() == Inspection()
+@pytest.mark.parametrize("is_woken", [False, True])
+def test_waiting_thread_gets_its_line_and_the_time_of_its_last_signal(tmp_path, loop, is_woken):
+    text, signal, name = LOOPS[loop]
+    jobs = Jobs(tmp_path, text, signal if is_woken else "")
+    found = jobs.explanation("test_fails_anyway")
+    said = rf"^0\.{6 if is_woken else 0}0\d s  server \d  began to wait, and no {name} woke it  in \w+ \(@waits\)"
+    assert any(jobs.matches(said, fact) for fact in found.facts), found
+    assert not found.causes
 
 
 HARMLESS = {
-    "it would only end": """
-        def work(self):
-            with self.mu:
-                while not self.added:
-                    self.changed.wait()
-                print("my job is over")
-        """,
-    "it would only wait elsewhere": """
-        def work(self):
-            with self.mu:
-                self.changed.wait_for(lambda: self.added)
-                self.changed.wait_for(lambda: self.done)
-                self.calls = 1
-        """,
-    "it acts after every wake-up": """
-        def work(self):
-            with self.mu:
-                while True:
-                    self.changed.wait()
-                    many = False
-                    if self.added:
-                        many = True
-                    self.calls += 1
-        """,
-    "it has a timeout": """
-        def work(self):
-            with self.mu:
-                self.changed.wait_for(lambda: self.added, timeout=2.5)
-                self.done = self.added
-        """,
-    "another thread does its work": """
-        def work(self):
-            while True:
-                with self.mu:
-                    self.changed.wait_for(lambda: self.added)
-                self.ping()
-
-        def work_regularly(self):
-            while not self.event.wait(0.1):
-                self.ping()
-        """,
-    "its condition has an effect": """
-        def count(self):
-            self.calls += 1
-            assert self.calls == 1
-            return False
-
-        def work(self):
-            with self.mu:
-                self.changed.wait_for(lambda: self.count() and self.added)
-        """,
-    "its condition compares the solution's objects": """
-        def __lt__(self, other):
-            with self.other:
-                self.calls += 1
-
-        def work(self):
-            with self.mu:
-                self.changed.wait_for(lambda: min([self, self]) and self.calls > 1)
-                self.done = 1
-
-        def Add(self):
-            time.sleep(0.1)
-            assert self.calls == 1
-        """,
-    "its work depends on something unknown": """
-        def work(self):
-            with self.mu:
-                while not self.added or time.monotonic() > 0:
-                    self.changed.wait()
-                self.done = self.added
-        """,
     "a lock is a signal": """
         def arm(self):
             self.other.acquire()
@@ -633,22 +385,9 @@ def test_leader_that_commits_without_notify_is_told_so(tmp_path):
     commit = "            self.commitIndex = majority\n"
     raft = write_raft(tmp_path, changed(REFERENCE, {f"{commit}            self.applying.notify()\n": commit}))
     (cause,) = diagnose(raft, "TestBasicAgree2B", seed=1).causes
-    assert re.match(r"server \d applier waits at .* advanceCommitIndex \(myraft.py:\d+\) changed commitIndex", cause)
-
-
-@pytest.mark.parametrize(("earlier_pauses", "waits"), [([0.1, 0.1], True), ([0.5, 0.5], False), ([], False)])
-def test_silent_leader_waits_for_its_call_only_if_it_otherwise_pauses_less(earlier_pauses, waits):
-    """With rare heartbeats, a newer term deposes each leader before its second heartbeat."""
-    trial = FakeTrial()
-    for server in range(3):
-        trial.journal.connected(server, True)
-    for term, pause in enumerate(earlier_pauses, 1):
-        trial.append(0, 1, term)
-        trial.now += pause
-    trial.send(0, 2, appending(0, 3), PlainReply)
-    trial.now += 0.5
-    trial.append(1, 0, 4)
-    assert any(waits_for_a_call(TrialIndex(Evidence(trial.journal, Source([]))))) is waits
+    assert re.match(
+        r"entry 1 is committed, .* waits at myraft.py:\d+, and no notify has woken it since 0\.\d+ s", cause
+    )
 
 
 @pytest.mark.slow

@@ -15,7 +15,17 @@ from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_trial import PlainTrial
-from labwatch.findings.finding import CONTEXT, DEFECT, PITFALL, SYMPTOM, TIMING, WRONG_STEP, Detector, Finding, earliest
+from labwatch.findings.finding import (
+    CONTEXT,
+    DEFECT,
+    PITFALL,
+    SYMPTOM,
+    WARNING,
+    WRONG_STEP,
+    Detector,
+    Finding,
+    earliest,
+)
 from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import RequestVoteArgs, RequestVoteReply
@@ -50,7 +60,7 @@ def explain_raft(trial):
         ([finds("a", DEFECT), finds("a", SYMPTOM)], "a"),
         ([finds("a", SYMPTOM), finds("b", SYMPTOM), finds("c", DEFECT)], "ac"),
         ([finds("a", PITFALL), finds("b", DEFECT), finds("c", WRONG_STEP)], "a"),
-        ([finds("a", CONTEXT, (TIMING,)), finds("b", TIMING), finds("c", SYMPTOM)], "ac"),
+        ([finds("a", CONTEXT, (WARNING,)), finds("b", WARNING), finds("c", SYMPTOM)], "ac"),
         ([finds(kind, DEFECT) for kind in "abcd"], "abc"),
     ],
     ids=["independent", "by kind", "same kind", "by family", "pitfall", "a consequence explains nothing", "at most 3"],
@@ -93,7 +103,7 @@ def test_question_is_shown_beside_facts(lab):
     raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
     result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
     result.stdout.fnmatch_lines(
-        ["* s  server ?  * put entry 2 on applyCh *", "*: does AppendEntries remove the entries *?*"]
+        ["*: does AppendEntries remove the entries *?*", "* s  server ?  * put entry 2 on applyCh *"]
     )
 
 

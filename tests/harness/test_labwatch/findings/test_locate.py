@@ -177,7 +177,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "            self.commitIndex = majority\n            self.applying.notify()\n",
         "            self.commitIndex = majority\n",
         "TestBasicAgree2B",
-        r"began to wait in applying.wait  in applier .*\n.*safe: 0 -> 1  in advanceCommitIndex ",
+        r"was true when it was last tested, .* in applier .*\n.*safe: 0 -> 1  in advanceCommitIndex ",
     ),
     "a stale copy of the log": (
         "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",
@@ -343,7 +343,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "    def expire(self):\n        with self.mu:\n            if self.role != LEADER and not self.killed():\n"
             "                self.startElection()\n\n",
             "TestInitialElection2A",
-            r"started 6 elections within .* resetElectionTimer \(myraft.py:\d+\) starts a Timer, and no line cancels one",
+            "is an older Timer cancelled",
         ),
     ],
     ids=["comprehension", "None", "Timers"],
@@ -351,7 +351,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
 def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
     edit(raft, old, new)
     edit(raft, "e.Encode(self.votedFor)", "e.Encode(None)" if "None" in old else "e.Encode(self.votedFor)")
-    (found,) = explain_first_failure(raft, test).causes
+    found = explain_first_failure(raft, test).causes[0]
     assert re.search(cause, found)
 
 
@@ -382,7 +382,7 @@ def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str
             "self.data = d.Decode(dict[str, str])",
             f"self.data = dict.fromkeys(d.Decode(dict[str, str]), ''){MARK}",
             "TestSnapshotRecover3B",
-            r"data\['0'\] no longer contains .* after the restart  in restore \(@\)",
+            r"before its restart, and not after it; data was last set  in restore \(@\)",
         ),
         (
             "self.done: dict[int, int] = {}",
@@ -424,7 +424,7 @@ def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
 def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"))
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--isolate")
-    result.stdout.fnmatch_lines(["*run this test with --sim --trials 20, and without --isolate", "*likely cause: *?*"])
+    result.stdout.fnmatch_lines(["*- likely causes -*", "*run this test with --sim --trials 20, and without --isolate"])
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ unapplied only if no further command comes.
 Part: 2B
 Caught by: TestConcurrentStarts2B: only N decided for index N; wanted N
 Rate: 10%
-Cause: lost wake-up
+Cause: nothing applied
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ messages a leader does not get there while the test waits.
 Part: 2C
 Caught by: TestFigure8Unreliable2C: one(N) failed to reach agreement
 Rate: 90%
-Cause: backs up slowly
+Cause: entries refused
 """
 
 import raft.raft as base

@@ -7,7 +7,8 @@ Part: 2A
 Caught by: TestInitialElection2A: term is N, but should be at least N
 Caught by: TestReElection2A: expected one leader, got none
 Rate: 95%
-Cause: election in term 0
+Cause: no vote granted
+Message: but should be at least
 """
 
 import raft.raft as base

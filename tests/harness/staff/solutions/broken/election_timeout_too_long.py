@@ -7,7 +7,7 @@ Part: 2A
 Caught by: TestReElection2A: expected one leader, got none
 Caught by: TestManyElections2A: expected one leader, got none
 Rate: 95%
-Cause: no election
+Cause: no candidate
 """
 
 import random

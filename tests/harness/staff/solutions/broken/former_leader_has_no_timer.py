@@ -6,7 +6,7 @@ another server can win an election.
 Part: 2A
 Caught by: TestManyElections2A: expected one leader, got none
 Rate: 3%
-Cause: no election
+Cause: no candidate
 """
 
 import raft.raft as base

@@ -9,6 +9,8 @@ Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Caught by: TestFollowerFailure2B: one(N) failed to reach agreement
 Caught by: TestBackup2B: one(N) failed to reach agreement
 Rate: 90%
+Cause: heartbeats pause
+Cause: winner does not lead
 Cause: waits for a Call
 """
 

@@ -8,7 +8,6 @@ Caught by: TestBackup2B: test took longer than N seconds
 Caught by: TestBasicAgree2B: one(N) failed to reach agreement
 Rate: 90%
 Cause: heartbeats pause
-Cause: rare heartbeats
 """
 
 import time

@@ -7,7 +7,7 @@ Part: 2D
 Caught by: TestSnapshotInstall2D: one(N) failed to reach agreement
 Caught by: TestSnapshotInstallCrash2D: one(N) failed to reach agreement
 Rate: 90%
-Cause: no snapshot sent
+Cause: entries refused
 """
 
 import raft.raft as base

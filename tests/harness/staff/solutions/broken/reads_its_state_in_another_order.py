@@ -8,7 +8,7 @@ Caught by: TestPersist22C: apply error: commit index=N server=N N != server=N N
 Rate: 95%
 Cause: term not restored
 Cause: forgets in a crash
-Cause: election in term 0
+Cause: no vote granted
 Cause: two votes
 Cause: older term
 """

@@ -8,6 +8,7 @@ Part: 2B
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Rate: 100%
 Cause: reused reply
+Cause: entries refused
 Cause: commits too early
 Cause: matchIndex too high
 """

@@ -7,8 +7,7 @@ The lab's network is quick enough for one of them to be first in most runs.
 Part: 2A
 Caught by: TestManyElections2A: expected one leader, got none
 Rate: 10%
-Cause: split votes
-Cause: simultaneous candidates
+Cause: no vote granted
 """
 
 import time

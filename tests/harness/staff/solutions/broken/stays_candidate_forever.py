@@ -6,7 +6,7 @@ and starts a new election). Two servers that were each alone for a while never f
 Part: 2A
 Caught by: TestReElection2A: expected one leader, got none
 Rate: 95%
-Cause: no election
+Cause: no candidate
 """
 
 import raft.raft as base

@@ -7,7 +7,7 @@ way again when the follower is back, if the network is not too bad.
 Part: 2C
 Caught by: TestFigure8Unreliable2C: one(N) failed to reach agreement
 Rate: 70%
-Cause: loss taken for a refusal
+Cause: entries refused
 """
 
 import raft.raft as base

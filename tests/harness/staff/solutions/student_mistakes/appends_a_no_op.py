@@ -3,7 +3,7 @@
 Section 8 of the paper does so; the lab expects the first command at index 1.
 
 Test: TestBasicAgree2B
-Cause: entry without a command
+Cause: wrong first index
 """
 
 import _plain as plain

@@ -4,6 +4,7 @@ A Call to a server that is cut off takes up to 7 s.
 
 Test: TestManyElections2A
 Cause: waits for a Call
+Cause: entry of an older term waits
 """
 
 from concurrent.futures import ThreadPoolExecutor

@@ -2,6 +2,7 @@
 
 The lab's tests pass, with the warning that the term changed.
 
+Cause: heartbeats pause
 Cause: needless election
 """
 

@@ -3,7 +3,7 @@
 The author took it for the caller's.
 
 Test: TestBasicAgree2B
-Cause: everything refused
+Cause: entries refused
 """
 
 import _plain as plain

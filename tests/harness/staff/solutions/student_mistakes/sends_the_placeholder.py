@@ -3,7 +3,8 @@
 So the placeholder at index 0 arrives as entry 1.
 
 Test: TestBasicAgree2B
-Cause: entry without a command
+Cause: wrong first index
+Message: IndexError
 """
 
 import _plain as plain

@@ -3,7 +3,7 @@
 Section 5.4.1 compares the lengths only if the last terms are equal.
 
 Test: TestRejoin2B
-Cause: newer log refused
+Cause: no vote granted
 """
 
 import raft.raft as base

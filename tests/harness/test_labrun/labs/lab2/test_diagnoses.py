@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import threading
-from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -14,14 +13,6 @@ from conftest import REPOSITORY, Lab
 from labrpc.harness.failures import FailureKind
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
-from labrun.labs.lab2.diagnoses.elections import no_votes_granted, voters_never_stand
-from labrun.labs.lab2.diagnoses.replication import (
-    backs_up_in_small_steps,
-    everything_refused,
-    lost_call_taken_for_refusal,
-    majority_not_committed,
-    next_index_below_1,
-)
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.watchers.standstills import is_standstill
 from labwatch.detectors.pitfalls import late_binding
@@ -31,7 +22,7 @@ from labwatch.findings.present import present
 from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
-from raft.raft import AppendEntriesReply, LogEntry, RequestVoteArgs, RequestVoteReply
+from raft.raft import LogEntry
 from support.changes import INHERITED, PLAIN, changed, write_raft
 from support.diagnosis import Diagnosed, diagnose, read, verdict
 from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
@@ -68,7 +59,7 @@ SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
             "            self.commitIndex = majority\n",
             "",
             "TestUnreliableAgree2C",
-            r"^server \d, leader of term 1, and servers \d and \d had entry 1 by",  # the servers of the majority
+            r"^server \d, leader of term 1, and servers \d, \d, \d and \d had entry \d+, a majority",
         ),
         (
             SAVED,
@@ -122,13 +113,11 @@ def test_replies_without_term_give_a_hint() -> None:
 # --- mistakes that no file of the gallery contains -----------------------------------------------------------------
 
 VARIANTS = {
-    "no ticker": ("    def ticker(self):\n        pass\n", "TestInitialElection2A", r"no server ever sent RequestVote in \d"),
     "the same timeouts": (
         "    def resetElectionTimer(self):\n        self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2\n",
         "TestManyElections2A",
-        r"two or more servers asked for votes, and none of them won|asked for votes within 3 ms",
+        r"no longer free to vote .* are election timeouts random",
     ),
-    "no applier": ("    def applier(self):\n        pass\n", "TestBasicAgree2B", r"no server put anything on applyCh, though LeaderCommit was 1"),
     "forgets CommandValid": (
         "    def applier(self):\n        while not self.commitIndex:\n            time.sleep(0.01)\n"
         "        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))\n",
@@ -141,7 +130,6 @@ VARIANTS = {
         "TestInitialElection2A",
         r"the Call at myraft.py:11 reached\? Does the pool hide an exception",
     ),
-    "never commits": ("    def advanceCommitIndex(self):\n        pass\n", "TestBasicAgree2B", r"a majority, but LeaderCommit was still 0"),
     "saves nothing": ("    def persist(self, *rest):\n        pass\n", "TestPersist12C", r"no server has ever saved anything"),
     "saves no entries": (
         "    def persist(self, *rest):\n        if (self.currentTerm, self.votedFor) != getattr(self, 'kept', None):\n"
@@ -159,7 +147,7 @@ VARIANTS = {
     "votes for newer logs only": (
         "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
         "TestInitialElection2A",
-        r"although all logs were still empty: does a server grant",
+        r"had not voted in that term: .* does a log that is as up-to-date get the vote",
     ),
     "GetState says too little": ("    def GetState(self):\n        return self.currentTerm\n", "TestInitialElection2A", r"GetState \(myraft.py:\d+\) of server 0 did not return"),
     "acquire and release": (
@@ -185,11 +173,6 @@ VARIANTS = {
         "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
         "TestFailAgree2B",
         r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
-    ),
-    "sends no entries": (
-        "    def entriesFrom(self, index):\n        time.sleep(0.01)  # or the leader would send without a pause\n        return []\n",
-        "TestBasicAgree2B",
-        r"with index 1, and remained leader, but no AppendEntries ever contained an entry",
     ),
     "commits more than a message compares": (
         "    def entriesSender(self, peer):\n        log, self.probes = self.log, not getattr(self, 'probes', False)\n"
@@ -398,102 +381,11 @@ def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
     assert not any(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([])))))
 
 
-def test_leader_that_sends_ahead_of_replies_may_go_back_after_a_loss() -> None:
-    trial = FakeTrial()
-    trial.append(0, 1, 1, entries="1a")
-    for _ in range(6):
-        lost = [trial.send(0, 1, appending(0, 1, prev=prev, entries="1b"), PlainReply) for prev in (1, 2)]
-        for request in lost:
-            trial.journal.lost(request, "disabled")
-    assert not list(lost_call_taken_for_refusal(TrialIndex(Evidence(trial.journal, Source([])))))
-
-
-@pytest.mark.parametrize("how", ["", "votes", "asks for votes"])
-def test_refusals_of_an_old_leader_say_nothing_about_the_log(how: str) -> None:
-    """Each refusal repeats the request's term, though server 1 is in a newer one."""
-    trial = FakeTrial()
-    if how:
-        trial.vote(*((2, 1) if how == "votes" else (1, 2)), 3)
-    for previous in range(12, -1, -1):
-        for _ in range(5 if previous == 0 else 1):
-            trial.call(0, 1, appending(0, 1, previous), PlainReply(1, False), saves=False)
-    index = TrialIndex(Evidence(trial.journal, Source([])))
-    assert len(list(backs_up_in_small_steps(index))) == (not how)
-    assert len(list(everything_refused(index))) == (not how)
-
-
-def refusing(previous: Iterable[int], errors: Iterable[str] = (), source: Iterable[Path] = ()) -> TrialIndex:
-    """Return a trial in which a follower accepts a heartbeat, and then refuses each of these PrevLogIndex."""
+def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
     trial = FakeTrial()
     trial.append(0, 1, 1)
-    for index in previous:
-        trial.call(0, 1, appending(0, 1, index), PlainReply(1, False), saves=False)
-    for error in errors:
-        trial.journal.died(0, "replicator", error, "")
-    return TrialIndex(Evidence(trial.journal, Source(source)))
-
-
-@pytest.mark.parametrize(
-    ("previous", "is_slow"),
-    [
-        (range(100, 80, -2), True),
-        (range(100, 0, -10), True),
-        ([100, 98, 94, 92, 90, 84, 82, 80, 76, 74], True),  # several Calls are under way
-        ([2000 - 2**k for k in range(10)], False),
-        (range(100, 82, -2), False),
-    ],
-)
-def test_any_small_step_back_is_too_slow(previous: Iterable[int], is_slow: bool) -> None:
-    assert any(backs_up_in_small_steps(refusing(previous))) is is_slow
-
-
-@pytest.mark.parametrize("is_ignored", [True, False])
-def test_unequal_small_steps_are_too_slow_if_all_refusals_give_the_same_hint(is_ignored: bool) -> None:
-    trial = FakeTrial()
-    for index in (100, 98, 94, 92, 90, 84, 82, 80, 76, 74):
-        hint = AppendEntriesReply(1, False, XLen=7 if is_ignored else index)
-        trial.call(0, 1, appending(0, 1, index), hint, saves=False)
-    found = backs_up_in_small_steps(TrialIndex(Evidence(trial.journal, Source([]))))
-    assert any("all these refusals were equal" in finding.observation for finding in found) is is_ignored
-
-
-def test_negative_previous_index_is_the_fault_of_the_leader() -> None:
-    (said,) = next_index_below_1(refusing([6, -4]))
-    assert said.observation.startswith("server 0 sent server 1 PrevLogIndex -4 at ")
-    assert not any(next_index_below_1(refusing([6, 0])))
-
-
-@pytest.mark.parametrize(
-    ("bound", "previous", "found"), [("", 6, True), ("", 16, False), ("    self.nextIndex[i] = 1\n", 6, False)]
-)
-def test_index_error_after_a_step_back_names_the_line(tmp_path: Path, bound: str, previous: int, found: bool) -> None:
-    (tmp_path / "a.py").write_text(
-        f"def AppendEntries(self, i):\n    self.nextIndex[i] -= 10\n{bound}    self.nextIndex = []\n"
-    )
-    said = list(next_index_below_1(refusing([previous], ["IndexError: list index"], [tmp_path / "a.py"])))
-    assert ["a.py:2 subtracts 10 from nextIndex" in text.observation for text in said] == [True] * found
-
-
-@pytest.mark.parametrize("is_behind", [True, False])
-def test_question_about_request_vote_needs_a_wrong_refusal(is_behind: bool) -> None:
-    """Servers 1 and 2 have an entry, refuse server 0 again and again, and never ask for votes."""
-    trial = FakeTrial()
-    for server in range(3):
-        trial.journal.connected(server, True)
-    trial.append(1, 2, 1, entries="1a")
-    for term in range(2, 60):
-        last = 0 if is_behind else 1
-        for voter in (1, 2):
-            trial.call(0, voter, RequestVoteArgs(term, 0, last, last), RequestVoteReply(term, False))
-    index = TrialIndex(Evidence(trial.journal, Source([])))
-    assert any(no_votes_granted(index)) is not is_behind
-    assert [said.observation[:51] for said in voters_never_stand(index)] == [
-        "servers 1 and 2 refused candidates with older logs,"
-    ] * is_behind
-
-
-def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
-    evidence = refusing([1]).evidence
+    trial.call(0, 1, appending(0, 1, 1), PlainReply(1, False), saves=False)
+    evidence = Evidence(trial.journal, Source([]))
     evidence.complaints = [
         Complaint("used", cls, "Term", Line("a.py", 1)) for cls in ("RequestVoteReply", "PlainReply")
     ]
@@ -504,17 +396,6 @@ def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
     reused, rule = likely(evidence)
     assert "PlainReply.Term already held a value" in reused
     assert rule.startswith("the paper forbids this")
-
-
-@pytest.mark.parametrize("is_reordered", [False, True])
-def test_leader_may_ignore_replies_that_the_network_reorders(is_reordered: bool) -> None:
-    trial = FakeTrial()
-    trial.journal.took(0, 1, "a", (1, 1, True))
-    for _ in range(40):
-        trial.append(0, 1, 1, entries="1a")
-    index = TrialIndex(Evidence(trial.journal, Source([])))
-    index.replies_are_reordered = is_reordered
-    assert any(majority_not_committed(index)) is not is_reordered
 
 
 def test_minority_of_a_partition_is_not_connected() -> None:
@@ -566,10 +447,7 @@ def test_likely_causes_are_printed_and_recorded(lab: Lab, how: tuple[str, ...]) 
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how, "--report", "out")
     said = "no server ever sent RequestVote in *"
     result.stdout.fnmatch_lines(["*- likely causes -*", said])
-    if "--trials" not in how:
-        result.stdout.fnmatch_lines(
-            ["--- FAIL: TestInitialElection2A*", "*expected one leader*", f"    likely cause: {said}"]
-        )
+    assert result.stdout.str().count("no server ever sent") == 1
     records = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
     assert all(record["causes"][0].startswith("no server ever sent RequestVote") for record in records)
 

@@ -93,11 +93,11 @@ def test_only_a_duty_shows_the_mistake(name: str) -> None:
 @pytest.mark.parametrize(
     ("name", "cause", "word"),
     [
-        ("former_leader_has_no_timer", "stands no more", "hasTimer"),
+        ("former_leader_has_no_timer", "no candidate", "hasTimer"),
         ("wins_only_once", "winner does not lead", "hasWon"),
-        ("replicators_end_at_step_down", "neglected peer", "stopped"),
+        ("replicators_end_at_step_down", "no heartbeats", "stopped"),
         ("commits_nothing_after_a_restart", "majority not committed", "recovering"),
-        ("applier_waits_before_it_looks", "lost wake-up", "wait"),
+        ("applier_waits_before_it_looks", "nothing applied", "wait"),
     ],
 )
 def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, word: str) -> None:
@@ -220,16 +220,20 @@ def test_former_leader_serves_and_clerks_find_the_majority() -> None:
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
 @pytest.mark.parametrize(
-    ("name", "place"), [("clerk_stays_after_a_timeout", "in PutAppend ("), ("waits_for_ever", "has waited at ")]
+    ("name", "kind", "place"),
+    [
+        ("clerk_stays_after_a_timeout", "clerk misses the leader", "in PutAppend ("),
+        ("waits_for_ever", "handler waits", "has waited at "),
+    ],
 )
-def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, place: str) -> None:
+def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind: str, place: str) -> None:
     target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
     trial = target.trial(scenario("3A", BEGINNING), 1, target.habits)
     trial.window = Window()
     with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
         trial.run()
     explanation = explain(trial, (), raised.value)
-    assert explanation.kinds[0] == "stays with an old leader"
+    assert explanation.kinds[0] == kind
     assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
 
 

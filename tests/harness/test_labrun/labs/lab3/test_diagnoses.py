@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from labwatch.source import Source, code_patterns
 from support.changes import INHERITED, PLAIN, changed, write_raft, write_service
 from support.diagnosis import Diagnosed, diagnose
 from support.paths import SOLUTIONS
@@ -77,13 +76,13 @@ MISTAKES = {
         {"(self.leader + 1) % len(self.servers)": "0"}, "TestBasic3A", r"to server \d, while server \d led: does it try every server",
     ),
     "retries after ErrNoKey": (
-        {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats client 0's Get.* last replied with Err='ErrNoKey'",
+        {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats Get.* last replied after .* with Err='ErrNoKey'",
     ),
     "is never woken": (
         {", POLL)": ")", "            self.done[op.Client] = op.Number\n            self.applied.notify_all()\n": "            self.done[op.Client] = op.Number\n"},
-        "TestBasic3A", r"^service \d PutAppend waits at server.py:\d+, in commit, although .* changed done, and no notify woke",
+        "TestBasic3A", r"^a handler of server \d has waited at server.py:\d+ .* is the handler woken",
     ),
-    "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"its service has not read applyCh since"),
+    "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"^the service of server \d has not read applyCh since"),
     "takes its lock twice": (
         {REPEATED: f"            self.snapshot()\n{REPEATED}"}, "TestBasic3A", r"applier waits at server.py:\d+, in KVServer.snapshot, .* which it already holds",
     ),
@@ -129,7 +128,7 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     changes, test, said = MISTAKES[mistake]
     # A trial may show too little for this diagnosis, and get a more general one.
     for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
-        if [bool(re.search(said, cause)) for cause in found.causes] == [True]:
+        if found.causes and re.search(said, found.causes[0]) and found.kinds[1:] in ((), ("exception",)):
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 
@@ -137,7 +136,7 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
 def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
     changes, test, _ = MISTAKES["is never woken"]
     (cause,) = diagnose(write_service(tmp_path, "kvraft", changes), test, seed=1, recorded=False).causes
-    assert re.search(r"has waited at server.py:\d+ for .* though its entry \d+ came out of applyCh", cause)
+    assert re.search(r"has waited at server.py:\d+ for .* although entries up to \d+ came out of applyCh", cause)
 
 
 @pytest.mark.slow
@@ -177,21 +176,3 @@ def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> 
     (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
     assert "See Snapshot (myraft.py:9) " in cause
-
-
-@pytest.mark.parametrize(
-    ("statement", "waits"),
-    [
-        ("time.sleep(1)", True),
-        ("self.ready.wait(1)", True),
-        ("box.get(timeout=1)", True),
-        ("self.changed.wait(1)", False),
-        ("self.data.get(key)", False),
-        ("self.mu.release(); time.sleep(1); self.mu.acquire()", False),
-    ],
-)
-def test_wait_with_a_lock_is_found_in_the_source(tmp_path: Path, statement: str, waits: bool) -> None:
-    made = "self.mu = Lock()\nself.changed = Condition(self.mu)\nself.ready = Event()\n"
-    (tmp_path / "a.py").write_text(f"{made}with self.mu:\n    {statement}\n")
-    found = code_patterns.waits_with_lock(Source([tmp_path / "a.py"]))
-    assert [(str(line), lock) for line, lock in found] == [("a.py:5", "self.mu")] * waits

@@ -159,7 +159,7 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert re.search(r"Calls to group 101: server [678] answered Err='ErrWrongGroup'", failure.message)
     (cause,) = failure.causes
     assert re.search(r"group 100 sent InstallShards\(Num=2\) to group 101 .* answered \(Err='ErrNotReady'\)", cause)
-    assert "leads group 101, and has had configuration 2 in state.Current" in failure.facts
+    assert "leads group 101, and has configuration 2 in state.Current" in failure.facts
     assert re.search(rf"service [678] .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)
@@ -210,7 +210,7 @@ def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
     assert "service 7  raised the exception" in failure.facts
-    assert failure.causes == ()
+    assert [cause.partition(" at ")[0] for cause in failure.causes] == ["the exception was raised"]
 
 
 # --- wrong results ---

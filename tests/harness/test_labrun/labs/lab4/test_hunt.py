@@ -56,6 +56,18 @@ def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
     ]
 
 
+def test_step_without_a_line_does_not_change_the_run():
+    """Otherwise the printed scenario, which lacks that step, might pass."""
+
+    def times(*idle):
+        steps = (Step("join", roles=1), Step("clients"), *idle, Step("wait", pause=50))
+        trial = target("4B").trial(Scenario("4B", 3, steps), 1, target("4B").habits, keep_journal=True)
+        trial.run()
+        return [event.time for event in trial.journal.events]
+
+    assert times() == times(Step("wait"), Step("wait"))
+
+
 @pytest.mark.parametrize("part", ["4A", "4B"])
 def test_scenario_without_steps_passes_also_with_duties(part):
     outcome = execute(target(part), Scenario(part, 3, (), checks_duties=True), 1)

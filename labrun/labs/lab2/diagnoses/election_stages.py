@@ -1,0 +1,171 @@
+"""The stages up to a leader that lasts. Each yields a finding if it has not happened, although those before it have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
+
+from labrpc.harness.wording import counted, named_servers, time_of
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME, answered_at, unsent
+from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
+from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
+from labrun.labs.lab2.model.cluster import RaftCall
+from labwatch.detectors.waits import with_waiting_thread
+from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.state_index import quote_request
+
+
+@detects("no candidate", STALL)
+def asks_for_votes(phase: LastPhase) -> Iterator[Finding]:
+    trial = phase.trial
+    if phase.leader or phase.votes:
+        return
+    facts = recorded(phase, lambda of: of.no_candidate([phase.servers[server] for server in phase.actors]))
+    own = [call.sent.time for call in trial.calls.values() if call.sent.server in phase.actors]
+    heard = [began.time for _, began in trial.received("append", "install") if began.server in phase.actors]
+    since = max([phase.calm, *own, *heard])
+    if since > phase.end - LAST_PHASE:  # it was too early, or the requests have another name
+        found = Finding(facts=facts)
+    elif not trial.calls:
+        found = unsent(trial, "vote", f"no server ever sent RequestVote in {phase.end:.1f} s", facts)
+    else:
+        found = Finding(
+            f"{named_servers(phase.actors)} heard no leader and asked for no votes from {since:.3f} s to the end at "
+            f"{phase.end:.1f} s",
+            "does the election timer run out within a second or so, also for a candidate and a former leader?",
+            places=trial.places.way_to_call("vote"),
+            facts=facts,
+        )
+    yield with_waiting_thread(found, trial, phase.actors, trial.places.call_sites("vote"))
+
+
+def _won_elections(phase: LastPhase) -> list[list[RaftCall]]:
+    """The requests of each recent candidate that got the votes of a majority."""
+    return [
+        requests
+        for (server, _, _), requests in phase.trial.elections.items()
+        if server in phase.actors and phase.calm <= requests[0].sent.time < phase.settled
+        if len({server, *(call.sent.to for call in requests if call.yes)}) > phase.trial.n // 2
+    ]
+
+
+@detects("no vote granted", STALL)
+def gets_votes(phase: LastPhase) -> Iterator[Finding]:
+    trial = phase.trial
+    if phase.leader or _won_elections(phase):
+        return
+    said = f"no candidate got the votes of a majority from {phase.calm:.3f} s to the end at {phase.end:.1f} s"
+    refused = [call for call in phase.votes if call.yes is False]
+    asked = {(call.sent.server, call.term) for call in trial.calls_of("vote")}
+    voted = asked | {(call.sent.to, call.term) for call in trial.calls_of("vote") if call.reply.votegranted}
+    free = [call for call in refused if (call.sent.to, call.term) not in voted and call.reply_term <= call.term]
+    if not refused:
+        facts = recorded(phase, lambda of: of.new_election(phase.votes[-1].sent))
+        is_readable = all(call.yes is not None for call in phase.votes if call.delivered)
+        way = trial.places.way_to_call("vote")
+        yield Finding(said if is_readable else "", "does a candidate ask all peers?", places=way, facts=facts)
+        return
+    best = max(free or refused, key=lambda c: (c.args.lastlogterm or 0, c.args.lastlogindex or 0, c.sent.time))
+    said += f"; server {best.sent.to} refused {quote_request(best)}"
+    places = [trial.places.handler("vote")]
+    if not best.term or all(call.term == best.term for call in trial.calls_of("vote")):
+        question, places = "does each election begin a new term?", [trial.places.election(), *places]
+    elif not free:
+        said += ", and was no longer free to vote in that term"
+        question = "does a voter adopt a newer term, and are election timeouts random and drawn anew each time?"
+        places += trial.writers("timer")
+    elif all(call.sent.server != best.sent.to or call.sent.time < phase.calm for call in trial.calls_of("vote")):
+        said += ", and never asked for votes itself"
+        question = "does its election timer run, and does RequestVote reset it only when it grants the vote?"
+    else:
+        said += ", although it had not voted in that term"
+        question = "is votedFor cleared for a newer term, and does a log that is as up-to-date get the vote?"
+        places += trial.places.term_adopters()
+    yield Finding(said, question, places=places, facts=recorded(phase, lambda of: of.vote_refused(best)))
+
+
+@detects("winner does not lead", STALL)
+def leads(phase: LastPhase) -> Iterator[Finding]:
+    trial, leader = phase.trial, phase.leader
+    if leader is None:
+        requests = _won_elections(phase)[-1]
+        server, granted = requests[0].sent.server, [call for call in requests if call.yes]
+        if (server, requests[0].sent.incarnation, requests[0].term) in trial.leaders:  # its requests reached nobody
+            yield replace(new_election(phase), kind=keeps_its_term.kind)
+        yield Finding(
+            f"server {server} had {len({server, *(call.sent.to for call in granted)})} of {trial.n} votes in term "
+            f"{requests[0].term} by {max(map(answered_at, granted)):.3f} s, its own included, and sent no heartbeat",
+            "does it count its own vote, is it still a candidate, and does it become leader and send at once?",
+            places=[*trial.places.users("votes"), *trial.places.after_call("vote"), trial.places.election()],
+            facts=recorded(phase, lambda of: of.winner_does_not_lead(requests)),
+        )
+        return
+    for said in reversed(trial.servers[leader.server].states):
+        began = trial.leaders.get((said.server, said.incarnation, said.term or 0))
+        if said.leads or said.time < phase.calm:
+            return
+        if began and began.time + REACTION_TIME / 10 < said.time:
+            is_own = any(call.sent.to == call.sent.server for call in phase.calls if call.kind == "append")
+            yield Finding(
+                f"server {said.server} began to lead term {said.term} at {time_of(began)}, and said at {time_of(said)} "
+                "that it does not lead that term",
+                "must it send AppendEntries to itself?" if is_own else "does it step down only for a newer term?",
+                places=[trial.source.head("GetState"), trial.places.call_site("append"), *trial.places.term_adopters()],
+                facts=recorded(phase, partial(StageFacts.answer, event=said)),
+            )
+
+
+@detects("no heartbeats", STALL)
+def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
+    trial, leader = phase.trial, phase.leader
+    neglected = [peer for peer, calls in phase.links.items() if not calls]
+    if leader is None or not neglected:
+        return
+    facts = recorded(phase, lambda of: of.sends_nothing(leader))
+    if all(call.kind == "vote" for call in trial.calls.values()):
+        found = unsent(trial, "append", f"{leader} said that it leads, and no server ever sent AppendEntries", facts)
+    else:
+        found = Finding(
+            f"{leader} has led, and sent {named_servers(neglected)} no AppendEntries from {phase.since:.3f} s on",
+            "does each new leader send heartbeats to every peer, without waiting for an earlier Call?",
+            places=trial.places.way_to_call("append"),
+            facts=facts,
+        )
+    yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
+
+
+@detects("heartbeats pause", STALL)
+def keeps_its_term(phase: LastPhase) -> Iterator[Finding]:
+    terms = {call.term for call in phase.votes}
+    if len(terms) > 1 or any(term > phase.term for term in terms):
+        yield new_election(phase)
+
+
+def new_election(phase: LastPhase) -> Finding:
+    """Say how long the last candidate, or the one that a warning has named, had not heard its leader."""
+    trial = phase.trial
+    starts = [requests[0].sent for requests in trial.elections.values() if requests[0].sent.server in phase.servers]
+    if not starts:
+        return Finding()
+    sent = ([start for start in starts if start.server in trial.named_servers[:1]] or starts)[-1]
+    said = f"server {sent.server} asked for votes at {time_of(sent)}"
+    question = "does the leader keep sending heartbeats, does each reset the timer, and is the timeout much longer?"
+    heard = [c for c, began in trial.received("append") if began.server == sent.server and began.time < sent.time]
+    if (sent.server, sent.incarnation, trial.calls[sent.call].term - 1) in trial.leaders:
+        said += ", although it led the term before"
+        question = "does a leader ignore its election timer?"
+    elif heard:
+        last = heard[-1].sent
+        said += f", {sent.time - last.time:.2f} s after the last AppendEntries to it"
+        newest = [c for c in trial.calls_of("append") if c.sent.server == last.server and c.sent.time < sent.time][-1]
+        if newest.sent.time + REACTION_TIME < sent.time < (newest.returned or phase.end):
+            said += f", while the leader's Call to server {newest.sent.to} had not returned"
+            question = "does each Call have a thread of its own?"
+    count = counted(sum(start.time >= phase.calm for start in starts), "election")
+    return Finding(
+        f"the servers began {count} from {phase.calm:.3f} s on; {said}",
+        question,
+        places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
+        facts=recorded(phase, lambda of: of.new_election(sent)),
+    )

@@ -1,0 +1,155 @@
+"""The stages of a command under a lasting leader. Each yields a finding if it has not happened."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labrpc.harness.wording import counted, named_servers, time_of
+from labrun.labs.lab2.diagnoses.common import hidden_errors, unsent
+from labrun.labs.lab2.diagnoses.last_phase import LastPhase
+from labrun.labs.lab2.diagnoses.stage_facts import recorded
+from labrun.labs.lab2.model.cluster import RaftCall
+from labwatch import journal as j
+from labwatch.detectors.waits import with_waiting_thread
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.state_index import quote_request
+
+MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
+
+
+@detects("Start refuses", STALL)
+def accepts_commands(phase: LastPhase) -> Iterator[Finding]:
+    trial, leader = phase.trial, phase.leader
+    tries = [e for e in trial.evidence.events if isinstance(e, j.Took) and leader and e.server == leader.server]
+    if tries and (took := tries[-1]).leads is False and took.time > max([phase.since, *_times_of(phase.votes)]):
+        yield Finding(
+            f"{leader} leads term {phase.term}, but its Start returned {took.index, took.term, took.leads}",
+            "does Start append the command to a leader's log, and return its index, the term and True?",
+            places=[trial.source.head("Start")],
+            facts=recorded(phase, lambda of: of.answer(took)),
+        )
+
+
+def _times_of(calls: list[RaftCall]) -> list[float]:
+    return [call.returned or call.sent.time for call in calls]
+
+
+@detects("entries refused", STALL)
+def replicates(phase: LastPhase) -> Iterator[Finding]:
+    """For each follower: the entries or a snapshot are sent, and accepted."""
+    for peer, calls in phase.links.items():
+        answered = [call for call in calls if call.delivered]
+        if phase.trial.accepted and answered and not any(call.yes and call.last >= phase.wanted for call in answered):
+            yield _why_behind(phase, peer, answered[-1])
+
+
+def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
+    trial, leader = phase.trial, phase.servers[last.sent.server]
+    appends = [call for call in phase.answered_by(peer) if call.kind == "append"]
+    telling = appends[-1] if appends and appends[-1].yes is False else last
+    facts = recorded(phase, lambda of: of.follower_lags(leader, phase.servers[peer], telling))
+    has_data = any(type(v) is list and v for c in trial.calls_of("append") for v in (c.args.sent or {}).values())
+    if installs := [call for call in phase.links[peer] if call.kind == "install"]:
+        return Finding(
+            f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
+            f"{time_of(installs[0].sent)} on",
+            "does InstallSnapshot replace the follower's log, and does the leader go on after the snapshot?",
+            kind="snapshot not installed",
+            places=[trial.places.handler("install"), trial.places.call_site("install")],
+            facts=facts,
+        )
+    if last.yes is False and (has_data or last.previous is not None):
+        return _refusals(phase, appends or [last], facts)
+    if has_data and not (trial.counts_from_one() and trial.has_field("append", "entries")):
+        return Finding(facts=facts)  # the messages have other indices than Start
+    found = Finding(
+        f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "
+        + (f"ended at index {last.last}" if has_data else "had no entries, like all others"),
+        "does Start append to the log, and does the leader send all entries from nextIndex on?",
+        kind="no entries sent",
+        places=[*trial.places.way_to_call("append")[:2], trial.source.head("Start")],
+        facts=facts,
+    )
+    return with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
+
+
+def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> Finding:
+    trial, last = phase.trial, answered[-1]
+    refused = answered[max((n + 1 for n, call in enumerate(answered[:-1]) if call.yes), default=0) :]
+    said = (
+        f"server {last.sent.to} refused {counted(len(refused), 'request')} in a row from {time_of(refused[0].sent)} "
+        f"on, at last {quote_request(last)}"
+    )
+    covered = max((e.index for e in trial.servers[last.sent.server].snapshots), default=0)
+    if covered and (last.previous or 0) <= covered and not any(trial.calls_of("install")):
+        said += f". That leader has a snapshot up to index {covered}, and no server ever sent InstallSnapshot"
+        return unsent(trial, "install", said, facts)
+    if last.previous == 0:
+        question = "does the handler accept a request that begins before the first entry, and set Success?"
+    elif len({call.previous for call in refused}) >= MANY_REFUSALS:
+        question = "does a refusal say how far the leader must go back, and does it go so far (the end of section 5.3)?"
+    else:
+        question = "does the leader go back after a refusal, and do both compare the term at PrevLogIndex?"
+    places = [trial.places.handler("append"), *trial.places.leader_setters("next"), trial.places.call_site("append")]
+    return Finding(said, question, places=places, facts=facts)
+
+
+@detects("majority not committed", STALL)
+def commits(phase: LastPhase) -> Iterator[Finding]:
+    """The leader commits, and announces it."""
+    trial, leader, index = phase.trial, phase.leader, phase.wanted
+    have = [peer for peer, calls in phase.links.items() if any(call.yes and call.last >= index for call in calls)]
+    if not (leader and phase.newest) or phase.newest.commit >= index or len(have) < trial.n // 2:
+        return
+    said = f"{leader}, leader of term {phase.term}, and {named_servers(have)} had entry {index}, a majority, but "
+    question = "does the leader update matchIndex after a reply, count its own copy, and advance commitIndex?"
+    places = [*trial.places.committing(), *trial.places.after_call("append")]
+    if phase.applied(leader.server) >= index:
+        if all(phase.applied(peer) >= index for peer in have):
+            return
+        said = f"{leader} applied entry {index}, but "
+        question, places = "does the leader send its commitIndex?", trial.places.way_to_call("append")
+    if trial.has_field("append", "leadercommit"):
+        commit = trial.as_sent("leadercommit", phase.newest.commit)
+        said += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
+    else:
+        said += "no field of AppendEntries is recognised as LeaderCommit"
+    facts = recorded(phase, lambda of: of.not_committed(leader, index))
+    yield Finding(said, question + hidden_errors(trial), places=places, facts=facts)
+
+
+@detects("entry of an older term waits", STALL)
+def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
+    trial, newest = phase.trial, phase.newest
+    is_readable = trial.counts_from_one() and trial.has_field("append", "leadercommit")
+    if newest and is_readable and newest.commit < newest.last and all(e.term != phase.term for e in trial.accepted):
+        yield Finding(
+            f"server {newest.sent.server}, leader of term {phase.term}, may not commit the entries up to {newest.last} "
+            "before an entry of its own term (section 5.4.2), and has none",
+            "why did the leader change?" if trial.serves_the_test else "does the service start an empty command then?",
+        )
+
+
+@detects("nothing applied", STALL)
+def applies(phase: LastPhase) -> Iterator[Finding]:
+    trial, index = phase.trial, phase.wanted
+    behind = [server for server in phase.servers if phase.applied(server) < index]
+    if not (behind and phase.leader and phase.newest) or phase.newest.commit < index:
+        return
+    owner = phase.leader if phase.leader.server in behind else phase.servers[behind[0]]
+    last = phase.applied(owner.server)
+    said = f"entry {index} is committed, but {owner} put nothing {f'after index {last} ' if last else ''}on applyCh"
+    facts, puts = recorded(phase, lambda of: of.not_applied(owner, index)), trial.places.puts()
+    if not trial.source.uses("put"):
+        found = Finding(said, "which thread calls applyCh.put?", facts=facts)
+    elif puts and (reason := trial.places.why_unreached(puts)):
+        found = Finding(f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts)
+    elif owner == phase.leader:
+        question = f"is the thread that applies running, and woken after each commit?{hidden_errors(trial)}"
+        found = Finding(said, question, places=[*puts, *trial.writers("commit")], facts=facts)
+    else:
+        question = "does AppendEntries update commitIndex, and wake the thread that applies?"
+        places = [trial.places.handler("append"), *puts]
+        found = Finding(f"{said}, unlike its leader", question, places=places, facts=facts)
+    yield with_waiting_thread(found, trial, [owner.server], puts)

@@ -1,0 +1,194 @@
+"""The recorded facts behind a stage that has not happened: the condition that holds it, and the changes before."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from itertools import islice
+
+from labrun.labs.lab2.apply_messages import puts_in
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME
+from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
+from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.variables import Name
+from labwatch import journal as j
+from labwatch.findings.builders import message_built, request_built
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request
+from labwatch.state.recording import Owner
+from labwatch.state.values import Key, value_text
+
+
+def recorded(phase: LastPhase, choose: Callable[[StageFacts], Iterator[Fact]]) -> list[Fact]:
+    """Return the facts of a stage; none without a recording."""
+    return list(choose(StageFacts(phase, phase.trial.state))) if phase.trial.state else []
+
+
+class StageFacts:
+    """Each public method yields the facts for one stage, the most telling one first."""
+
+    def __init__(self, phase: LastPhase, state: StateIndex[RaftCall]) -> None:
+        self._state, self._trial, self._variables, self._since = state, phase.trial, phase.trial.variables, phase.since
+
+    def no_candidate(self, owners: list[Owner]) -> Iterator[Fact]:
+        owner, sites = max(owners, key=self._last_activity), self._trial.places.call_sites("vote")
+        yield from list(islice(self._state.stalled(owner, sites, self._since), 2)) or self._last_round(owner)
+        yield from self._stuck(owner, "term", "timer", "role")
+
+    def vote_refused(self, call: RaftCall) -> Iterator[Fact]:
+        yield from islice(self._refusal(call), 4)
+        yield from self._last(self._state.owner_of(call.sent), "timer", "term", until=call.sent.time + 0.01)
+
+    def role(self, owner: Owner, until: float = math.inf) -> Iterator[Fact]:
+        for change in self._state.last_changes(owner, [self._variables["role"]], until):
+            yield from self._state.with_reason(change, until)
+
+    def answer(self, event: j.Said | j.Took) -> Iterator[Fact]:
+        yield from self._trial.action(event)
+        yield from self.role(self._state.owner_of(event), event.time)
+
+    def last_command(self, leader: Owner) -> Iterator[Fact]:
+        for took in self._trial.accepted[-1:]:
+            yield from self._trial.action(took)
+            yield from self._last(leader, "log")
+            yield from self._last_put(leader)
+
+    def not_trimmed(self, saved: j.Saved) -> Iterator[Fact]:
+        """What a server's last call of Snapshot did, or what keeps it from one."""
+        trial, state = self._trial, self._state
+        owner, log = state.owner_of(saved), trial.field("log")
+        made = next((e for e in reversed(trial.servers[saved.server].made_snapshots) if e.time <= state.end), None)
+        since = max(made.time if made else 0.0, state.end - LAST_PHASE)
+        yield from state.stalled(owner._replace(part="service"), state.source.uses("Snapshot"), since)
+        if decisions := [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end]:
+            yield state.decided(decisions[-1], f"was given a snapshot up to index {made.index}; " if made else "")
+        trims = [c for c in state.changes[owner] if concerns(c, log) and c.start is not None and c.old]
+        yield from state.facts(trims[-1:] or state.last_changes(owner, [log]))
+        yield from state.facts(state.last_changes(owner, [trial.field("base")]))
+        yield from state.save(saved, f"saved {saved.state} bytes")
+
+    def _last_round(self, owner: Owner) -> Iterator[Fact]:
+        """The last condition that was tested on the way to an election. A thread that has ended has left there."""
+        functions = {line.function for line in self._trial.places.way_to_call("vote")[1:] if line}
+        if decisions := [d for d in self._state.decisions[owner] if d.line.function in functions]:
+            yield from self._state.with_inputs(decisions[-1], after=" when it was last tested")
+
+    def winner_does_not_lead(self, requests: list[RaftCall]) -> Iterator[Fact]:
+        """Show how a candidate handled the votes of a majority."""
+        state, role = self._state, self._variables["role"]
+        winner, since = state.owner_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
+        until = since + REACTION_TIME
+        yield from self._last(winner, "role", until=until)
+        yield from islice(state.unchanged(winner, role, since, until), 3)
+        steps = [step for step in state.steps if step.answered in requests]
+        if steps:
+            yield from state.facts(steps[-1].changes)
+
+    def _last_activity(self, owner: Owner) -> float:
+        decisions = self._state.decisions[owner]
+        return decisions[-1].time if decisions else 0.0
+
+    def new_election(self, request: j.Sent) -> Iterator[Fact]:
+        """How an election began, and when the candidate had last changed its timer and role."""
+        state = self._state
+        candidate, time = state.owner_of(request), request.time
+        began = next(iter(state.last_changes(candidate, [self._variables["term"]], time)), None)
+        if began is None:
+            return
+        yield state.fact(began)
+        yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
+        if heard := [
+            (c, e) for c, e in self._trial.received("append") if e.server == candidate.server and e.time < time
+        ]:
+            call, arrival = heard[-1]
+            text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
+            yield Fact(arrival.time, candidate, text)
+            timer, handled = self._variables["timer"], call.handled or arrival.time
+            if not state.between(candidate, [timer], arrival.time, handled):
+                yield from islice(state.unchanged(candidate, timer, arrival.time, handled), 1)
+            leader = state.owner_of(call.sent)
+            deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
+            until = deposed[0].time - 0.001 if deposed else time
+            sending = self._trial.places.call_sites("append")
+            yield from islice(state.stalled(leader, sending, arrival.time + 0.01, until), 1)
+        if decision := state.decision_behind(began):
+            yield state.decided(decision)
+
+    def follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
+        """The follower's last answer, and how the leader came to send what it sends."""
+        state, next_index, log = self._state, self._variables["next"], self._variables["log"]
+        steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
+        peer = follower.server - self._trial.numbers.start
+        moves = [c for step in steps for c in step.of(next_index) if _may_concern(c.path, peer)]
+        move = moves.pop() if moves else None
+        if move:
+            yield state.fact(move)
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 1)
+        link = (c for c in reversed(self._trial.calls.values()) if (c.term, c.sent.to) == (call.term, call.sent.to))
+        brought = next((c for c in link if c.delivered and (c.kind == "install" or (c.yes and c.entries))), None)
+        if brought and not any(concerns(change, log) for change in state.changes_in_handler(brought)):
+            yield from islice(self._refusal(brought), 1)  # the follower has answered, and stored nothing
+        if move is None or move.time < self._since:
+            yield from islice(state.unchanged(leader, next_index, self._since), 2)
+            yield from request_built(state, call.sent, log)
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 1, 3)
+        if moves:
+            yield state.fact(moves[-1])
+        yield from self._last(leader, "log", "match", "base")
+
+    def not_committed(self, leader: Owner, wanted: int) -> Iterator[Fact]:
+        """The followers have an entry. Either the leader has not noted that in matchIndex, or it does not commit."""
+        state, match = self._state, self._variables["match"]
+        yield from islice(self._stuck(leader, "commit"), 2)
+        noted = [change.new for change in state.between(leader, [match], 0.0, state.end)]
+        if not any(type(index) is int and index >= wanted for index in noted):
+            yield from islice(state.unchanged(leader, match, self._since), 2)
+        yield from self._stuck(leader, "commit", "match", "log")
+
+    def not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
+        state = self._state
+        commit = state.value(owner, self._variables["commit"], state.position_at(state.end))
+        if type(commit) is int and commit < wanted:
+            yield from self._stuck(owner, "commit", "log")
+            return
+        yield from self._last(owner, "commit", "applied")
+        yield from self._last_put(owner)
+        since = max((c.time for c in state.last_changes(owner, [self._variables["commit"]])), default=self._since)
+        puts = state.source.uses("put")
+        yield from list(state.stalled(owner, puts, since)) or islice(state.stopped(owner, puts), 1)
+
+    def _last_put(self, owner: Owner) -> Iterator[Fact]:
+        state = self._state
+        if put := next((put for put in reversed(puts_in(state.recording)) if put.owner == owner), None):
+            text = f"put its last message on applyCh, with index {value_text(put.index)}"
+            yield state.action(put.origin, owner, text)
+            yield from message_built(state, owner, put.origin, put.message)
+
+    def _refusal(self, call: RaftCall) -> Iterator[Fact]:
+        """The decisive condition in a handler, with the request's numbers."""
+        verb = "refused" if call.yes is False else "answered"
+        if decision := self._state.decision_to_refuse(call, has_refused=call.yes is False):
+            yield from self._state.with_inputs(decision, f"{verb} {quote_request(call)}; ")
+
+    def _last(self, owner: Owner, *names: Name, until: float = float("inf")) -> Iterator[Fact]:
+        changes = self._state.last_changes(owner, [self._variables[name] for name in names], until)
+        if changes:
+            yield self._state.last_fact(changes[0], until)
+        yield from self._state.facts(change for change in changes[1:] if not is_constant(change))
+
+    def _stuck(self, owner: Owner, name: Name, *others: Name) -> Iterator[Fact]:
+        """A variable's last change, the condition that keeps it from changing, and the last changes of others."""
+        yield from self._last(owner, name)
+        yield from islice(self._state.unchanged(owner, self._variables[name], self._since), 3)
+        yield from self._last(owner, *others)
+
+    def sends_nothing(self, owner: Owner) -> Iterator[Fact]:
+        """The condition that keeps a server from sending AppendEntries."""
+        yield from islice(self._state.stalled(owner, self._trial.places.call_sites("append"), self._since), 4)
+        yield from self._last(owner, "role")
+
+
+def _may_concern(path: tuple[object, ...], peer: int) -> bool:
+    return Key(peer) in path or not any(isinstance(step, Key) for step in path)

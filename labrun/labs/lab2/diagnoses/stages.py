@@ -1,0 +1,72 @@
+"""The stages of Raft, in order. If a test waits in vain, the first stage that has not happened is the cause.
+
+A stage needs only the journal, so it also explains code that is not written yet, and trials without a recording.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from labrpc.harness.wording import time_of
+from labrun.labs.lab2.diagnoses import election_stages, log_stages
+from labrun.labs.lab2.diagnoses.last_phase import LastPhase
+from labrun.labs.lab2.diagnoses.stage_facts import recorded
+from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labwatch.detectors.waits import has_stalled
+from labwatch.findings.finding import HINT, STALL, Finding, detects, first_missing
+
+STAGES = [
+    election_stages.asks_for_votes,
+    election_stages.gets_votes,
+    election_stages.leads,
+    election_stages.sends_heartbeats,
+    election_stages.keeps_its_term,
+    log_stages.accepts_commands,
+    log_stages.replicates,
+    log_stages.commits,
+    log_stages.applies,
+]
+
+WITHOUT_STATE = ("too slow", "snapshot too large")  # kinds of failures that no change of a field explains
+
+
+@detects("stalled stage", STALL)
+def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
+    """After a wrong result that no wrong step explains, the stage's facts are shown without its sentence."""
+    evidence, phase = trial.evidence, LastPhase(trial)
+    has_own_facts = evidence.failure == "no return" and trial.serves_the_test  # that message has threads and lines
+    if evidence.error is None:
+        is_calm = not any(call.lost for call in trial.calls.values()) and phase.calm < phase.since / 10
+        if is_calm and len(trial.leaders) > 1:  # the test warns that the term has changed
+            yield first_missing([election_stages.sends_heartbeats], phase) or election_stages.new_election(phase)
+        return
+    if not phase.servers or evidence.failure in WITHOUT_STATE or has_own_facts:
+        return
+    leader = phase.leader
+    if leader and not phase.has_majority and not phase.newest:
+        yield Finding(facts=recorded(phase, lambda of: of.role(leader)))
+    elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term], phase):
+        is_cause = found.observation and has_stalled(trial) and phase.has_majority
+        yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
+    elif leader:
+        yield Finding(facts=recorded(phase, lambda of: of.last_command(leader)))
+
+
+@detects("log not trimmed", STALL)
+def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
+    """The test has failed because a log is too large."""
+    saves = [known.saves[-1] for known in trial.servers.values() if known.saves]
+    if trial.evidence.failure != "log too large" or not saves:
+        return
+    saved = max(saves, key=lambda saved: saved.state)
+    facts = recorded(LastPhase(trial), lambda of: of.not_trimmed(saved))
+    for made in trial.servers[saved.server].made_snapshots[-1:]:
+        yield Finding(
+            f"server {saved.server} got a snapshot up to index {made.index} at {time_of(made)}, and its saved state "
+            f"has {saved.state} bytes",
+            "does Snapshot discard the log up to its index, and save?",
+            places=[trial.source.head("Snapshot")],
+            facts=facts,
+        )
+    yield Finding(facts=facts)

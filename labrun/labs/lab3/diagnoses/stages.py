@@ -1,0 +1,174 @@
+"""The stages of a clerk's operation, in labs 3 and 4. The first one that has not happened explains a hang."""
+
+from __future__ import annotations
+
+import ast
+import functools
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from labrpc.harness.wording import counted, describe_fields, named_servers, time_of
+from labrun.labs.lab2.diagnoses import stages as raft
+from labrun.labs.lab2.diagnoses.last_phase import LastPhase
+from labrun.labs.lab3.diagnoses.operations import follow, last_decisions
+from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
+from labwatch import journal as j
+from labwatch.detectors.locks import line_of
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import STALL, Finding, detects, first_missing
+from labwatch.source import Line
+
+if TYPE_CHECKING:
+    from kvraft._harness.clerk_calls import ClerkCall
+
+LONG = 3.0  # s that an operation does not need while all servers are connected
+
+
+class Hang:
+    """The operation that has not returned, and its recent Calls to the servers of one group."""
+
+    def __init__(self, service: ServiceIndex) -> None:
+        self.service, self.trial, self.phase = service, service.trial, LastPhase(service.trial)
+        self.since, harness = self.phase.end - LONG, service.harness
+        known = [*(call.operation for call in harness.clerk_calls), *harness.history]
+        self.operation = harness.hanging or next((o for o in known if o.returned == math.inf), None)
+        own = (call for call in harness.clerk_calls if call.operation is self.operation)
+        self.calls = [call for call in own if call.server in self.trial.numbers and call.ended > self.since]
+        self.to_leader = [call for call in self.calls if self.phase.leader and call.server == self.phase.leader.server]
+
+    def __str__(self) -> str:
+        return self.operation.as_call if self.operation else "the operation"
+
+    @property
+    def clerk(self) -> list[Line]:
+        return self.service.clerk(self.operation) if self.operation else []
+
+    def started(self, call: ClerkCall) -> list[j.Took]:
+        """The commands that a server passed to Start while it had a request."""
+        accepted = (took for took in self.trial.accepted if took.server == call.server)
+        return [took for took in accepted if call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW]
+
+    @functools.cached_property
+    def facts(self) -> list[Fact]:
+        state, operation = self.trial.state, self.operation
+        if state is None or operation is None:
+            return []
+        if self.service.calls(operation):
+            return list(follow(state, self.service, operation))
+        return [fact for call in (self.to_leader or self.calls)[-1:] for fact in last_decisions(state, call)]
+
+
+def in_the_raft(found: Finding) -> Finding:
+    return replace(found, observation=f"in the Raft: {found.observation}") if found.observation else found
+
+
+@detects("applyCh not read", STALL)
+def service_reads(hang: Hang) -> Iterator[Finding]:
+    """This comes before the Raft's stages, because a Raft cannot apply an entry that its service does not take."""
+    trial, phase, places = hang.trial, hang.phase, hang.service.places
+    blocked = {thread.server for thread in trial.evidence.threads if thread.call.endswith("Channel.put")}
+    for server in phase.servers:
+        known, reader = trial.servers[server], places.applying()
+        since = known.messages[-1].time if known.messages else 0.0
+        if server in blocked and since < hang.since:
+            said = f"the service of server {server} has not read applyCh since {since:.3f} s, and its Raft waits for it"
+            if reader and (reason := places.why_uncalled(reader[:1])):
+                yield Finding(f"{said}: {reason}")
+            yield Finding(said, "where does the thread that reads it wait, or has it ended?", places=reader)
+        is_snapshot_last = known.applied_snapshots and known.applied_snapshots[-1] is known.messages[-1]
+        if is_snapshot_last and (install := _unused_install(hang.service)):
+            yield Finding(
+                f"the service of server {server} got a snapshot at {since:.3f} s, and no entry after it. It never "
+                f"calls its Raft's CondInstallSnapshot ({install})",
+                "should the service call it, or the Raft install a snapshot by itself?",
+                places=reader[:1],
+            )
+
+
+def _unused_install(service: ServiceIndex) -> Line | None:
+    """The Raft's CondInstallSnapshot, if it does more than return and the service has no call of it."""
+    for function, line in service.trial.source.functions("CondInstallSnapshot"):
+        does_work = any(isinstance(node, ast.Assign | ast.Call) for node in ast.walk(function))
+        if does_work and not service.source.uses(function.name):
+            return line
+    return None
+
+
+@detects("stalled stage", STALL)
+def raft_works(hang: Hang) -> Iterator[Finding]:
+    if hang.phase.has_majority and (found := first_missing(raft.STAGES, hang.phase)):
+        yield in_the_raft(found)
+
+
+@detects("handler waits", STALL)
+def handler_returns(hang: Hang) -> Iterator[Finding]:
+    for call in (call for call in hang.calls[-1:] if call.ended == math.inf and call.sent < hang.since):
+        line, started = _waiting_line(hang.service, call), hang.started(call)
+        said = f"a handler of server {call.server} has waited{f' at {line}' if line else ''} for {hang}"
+        said += f" since {call.sent:.3f} s"
+        if not started:
+            said, question = f"{said}, without passing it to Start", "does a follower refuse at once?"
+        elif started[0].term != hang.phase.term:
+            said += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
+            question = "does the handler or the clerk give up after a timeout? A leader may be deposed or cut off"
+        else:
+            said += f", although entries up to {hang.phase.applied(call.server)} came out of applyCh"
+            question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
+        places = [*hang.service.places.handler(call.method), *hang.service.places.applying()]
+        yield Finding(said, question, places=places, facts=hang.facts)
+
+
+def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
+    """The line at which the handler of a Call waits, if all such handlers of its server wait at the same one."""
+    method = call.method.rpartition(".")[2]
+    threads = (thread for thread in service.trial.evidence.threads if thread.server in (call.server, None))
+    handlers = (thread for thread in threads if thread.stack[-1].function.rpartition(".")[2] == method)
+    of_server = (thread for thread in handlers if not thread.call.endswith("Call"))  # a clerk has a Get, too
+    lines = {line_of(service.trial, thread) for thread in of_server}
+    return lines.pop() if len(lines) == 1 else None
+
+
+@detects("clerk misses the leader", STALL)
+def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
+    if hang.operation and hang.phase.leader and not hang.to_leader:
+        asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else ""
+        yield Finding(
+            f"in the last {LONG:g} s, the clerk sent {counted(len(hang.calls), 'request')} for {hang}{asked}, while "
+            f"{hang.phase.leader} led",
+            "does it try every server, also after a timeout?",
+            places=[*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))],
+            facts=hang.facts,
+        )
+
+
+@detects("clerk retries in vain", STALL)
+def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
+    """The leader's handler calls Start, and then gives a reply that the clerk accepts."""
+    for call in [call for call in hang.to_leader if call.reply is not None][-1:]:
+        said = (
+            f"the clerk still repeats {hang}. The leader, server {call.server}, last replied after "
+            f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(fields_of(call.reply))}"
+        )
+        places = [*hang.service.places.handler(call.method), *hang.clerk]
+        question = "is that reply right, and does the clerk accept it?"
+        started = hang.started(call)
+        if not started:
+            said += ", without passing it to Start"
+        elif applied := hang.trial.put.get(started[0].index or 0, {}).get(call.server):
+            said += f". Entry {applied.index}, which it had started, came out of its applyCh at {time_of(applied)}"
+            question += " Is the waiting handler told of the entry, also for a repeated operation?"
+            places += hang.service.places.applying()
+        yield Finding(said, question, places=places, facts=hang.facts)
+
+
+OF_SERVERS = [service_reads, raft_works, handler_returns]
+OF_CLERK = [clerk_asks_the_leader, clerk_accepts_the_reply]
+
+
+@detects("stalled operation", STALL)
+def stalled_operation(service: ServiceIndex) -> Iterator[Finding]:
+    if service.trial.evidence.is_hang:
+        hang = Hang(service)
+        yield first_missing([*OF_SERVERS, *OF_CLERK], hang) or Finding(facts=hang.facts)
