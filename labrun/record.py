@@ -64,6 +64,8 @@ class WordedFinding:
     place: str  # the blamed line, such as "myraft.py:194", or ""
     text: str
     facts: tuple[str, ...] = ()
+    code: str = ""  # the blamed line, as "FILE:LINE | CODE"
+    has_effect: bool = False  # whether later trouble in the trial may follow from it
 
     @property
     def key(self) -> tuple[str, str]:

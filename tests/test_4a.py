@@ -150,12 +150,12 @@ def TestMinimalAgain(make_config):
         first = ck.Query(-1)
         ck.Join({3: ["d", "e", "f"]})
         joined = ck.Query(-1)
-        ck.Leave([1])
-        left = ck.Query(-1)
-
         new_owners = [new for old, new in zip(first.Shards, joined.Shards, strict=True) if old != new]
         if len(new_owners) > 4 or any(gid != 3 for gid in new_owners):
             cfg.reject("non-minimal transfer after Join()s", first, joined)
+
+        ck.Leave([1])
+        left = ck.Query(-1)
         old_owners = [old for old, new in zip(joined.Shards, left.Shards, strict=True) if old != new]
         if len(old_owners) > 4 or any(gid != 1 for gid in old_owners):
             cfg.reject("non-minimal transfer after Leave()s", joined, left)

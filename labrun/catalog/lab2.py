@@ -46,11 +46,5 @@ LAB = Lab(
     harness_modules=("raft.api", "raft.config", "raft.persister"),
     tools="labrun.labs.lab2.tools:RaftTools",
     has_hunts=True,
-    inspected_tests=(
-        *("TestReElection2A", "TestManyElections2A"),
-        *("TestFailNoAgree2B", "TestRejoin2B", "TestBackup2B"),
-        *("TestPersist12C", "TestPersist22C", "TestUnreliableAgree2C"),
-        *("TestSnapshotInstallUnCrash2D", "TestSnapshotAllCrash2D", "TestSnapshotInit2D"),
-    ),
     sign_of_tests=r"\.(checkOneLeader|checkNoLeader|checkTerms|nCommitted|one|raft|start1|crash1)\(|\.rafts\b",
 )

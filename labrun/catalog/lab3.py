@@ -45,7 +45,6 @@ LAB = Lab(
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
     tools="labrun.labs.lab3.tools:ServiceTools",
     has_hunts=True,
-    inspected_tests=("TestUnreliableOneKey3A", "TestOnePartition3A", "TestSnapshotRPC3B"),
     sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

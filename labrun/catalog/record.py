@@ -115,7 +115,6 @@ class Lab:
 
     tools: str = "labrun.trials.tools:Tools"  # "module:class" of the tools that know the lab's protocol
     has_hunts: bool = False  # whether the tools have a plan for each part (labrun.hunt.plan)
-    inspected_tests: tuple[str, ...] = ()  # a few short ones of each part, which --check runs with --inspect
 
     @property
     def subject(self) -> Piece:

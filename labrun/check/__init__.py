@@ -1,13 +1,14 @@
-"""`pytest --check`: run all of the lab's checks for a limited time, and answer "Am I done?" on one screen.
+"""`pytest --check`: run all of the lab's checks for a limited time, and answer "Am I done?" with a list of mistakes.
 
 session        the pytest plugin, which runs the check in place of the collected tests
-checks         the kinds of runs: the tests, their steps, a hunt, the race detector, isolated servers, real threads
+checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
 runner         runs the planner's jobs on all cores, until it has none left or the time is over
 planner        chooses the next job: each check once on each test, and then further trials
 jobs           a job is a session of pytest in a worker (labrun.worker)
 workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early
 results        adds up the records, and keeps them for the next check
+findings       what a record shows, and the list that has each mistake once
 limits         the rules that were not checked, and the situations that were never reached
 estimate       the points that a handout's policy gives for these results
 screen         the end of the output

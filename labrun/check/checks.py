@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from labrun.scoring import Policy
 from labrun.trial_id import hunt_of
 
-MAX_INSPECTED = 3  # tests of a part, if none of the lab's choice is selected
+MAX_INSPECTED = 3  # tests of a part without a hunt
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Check:
 
 TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
-HUNT = Check("hunt", (), weight=4)
+HUNT = Check("hunt", ("--inspect",), weight=5)
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
@@ -40,7 +40,7 @@ def checks_for(
 ) -> list[Check]:
     """Return the checks that this machine can run. One of them runs trials as the policy's grader does."""
     mode = policy.mode if policy else "sim"
-    checks = [TESTS, STEPS, HUNT, RACE] if any(part.has_hunt for part in parts) else [TESTS, STEPS, RACE]
+    checks = [TESTS, *(check for check in (STEPS, HUNT) if any(part.tests_of(check) for part in parts)), RACE]
     if can_isolate and mode == "race":
         checks.append(replace(ISOLATED, options=("--race", "--isolate"), slowdown=10))
     elif can_isolate:
@@ -63,17 +63,16 @@ class Part:
     extended_rules: frozenset[str] = frozenset()
     newest_rules: frozenset[str] = frozenset()
     weight: int = 2  # its share of the time after the first round
-    inspected: frozenset[str] = frozenset()  # the lab's choice of tests for STEPS
 
     @property
     def title(self) -> str:
         return self.name or "other"
 
     def tests_of(self, check: Check) -> list[str]:
-        """Return the tests that a check runs. A hunt counts as one test."""
+        """Return the tests that a check runs. A hunt counts as one test, and its scenarios replace inspections."""
         if check.name == HUNT.name:
             return [hunt_of(self.name)] if self.has_hunt and self.is_whole else []
         tests = [test for test in self.tests if check == TESTS or test not in self.scenarios]
         if check == STEPS:
-            return [test for test in tests if test in self.inspected] or tests[:MAX_INSPECTED]
+            return [] if self.tests_of(HUNT) else tests[:MAX_INSPECTED]
         return tests

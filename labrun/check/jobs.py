@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import msgspec
@@ -28,9 +28,11 @@ class Job:
     check: Check
     trials: tuple[Key, ...]
     seconds: float  # that it should take
-    is_repetition: bool = False  # of a finding in an earlier version of the solution
+    is_repetition: bool = False  # of a failure or a finding in an earlier run
+    scenario: int = 0  # its number, if a repetition is that of a hunt
     is_retry: bool = False  # of trials whose process has ended too early
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
+    recorded: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # the symptoms that need no recording
 
     @property
     def is_real(self) -> bool:
@@ -43,8 +45,8 @@ class Job:
     @property
     def options(self) -> list[str]:
         if self.check == HUNT:
-            # Each hunt begins with the scenario that has failed last.
-            words = ["-m", self.part.name, "--hunt=1x" if self.is_repetition else f"--hunt={self.seconds:.1f}"]
+            amount = f"{self.scenario}x" if self.scenario else f"{self.seconds:.1f}"
+            words = ["-m", self.part.name, f"--hunt={amount}", *HUNT.options]
         else:
             words = [*self.check.options, f"--trials={max(Counter(test for test, _ in self.trials).values())}"]
             if self.part.has_rules:
@@ -71,7 +73,7 @@ class RunningJob:
         self._worker = workers.take(is_real=job.is_real)
         self._folder = self._worker.folder / f"job{self._worker.jobs}"
         self._folder.mkdir()
-        Task(list(self._trials), hunts_one_round=job.is_first_hunt, shrinks=False).write(self._folder)
+        Task(list(self._trials), hunts_one_round=job.is_first_hunt, recorded=dict(job.recorded)).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""
         plugins = [*worker_arguments(self._folder), *(f"-pno:{name}" for name in UNWANTED_PLUGINS)]
@@ -84,7 +86,7 @@ class RunningJob:
         """Return the outcomes since the last call, with the job's names and numbers for their trials."""
         *lines, self._unread = (self._unread + self._outcomes.read()).split(b"\n")
         outcomes = [self._renamed(decode_line(line)) for line in lines]
-        ended = {outcome.key for outcome in outcomes}
+        ended = {outcome.key for outcome in outcomes if isinstance(outcome, Skip) or not outcome.scenario}
         self.waiting[:] = [key for key in self.waiting if key not in ended]
         return outcomes
 

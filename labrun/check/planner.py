@@ -2,10 +2,14 @@
 
 The first round runs each check once on each test. Only a core for which the first round has no job repeats trials. In
 both cases, the job goes to the check that has had the least of its share of the time.
+
+A part gets further trials for as long as it shows new mistakes. If the user has given a time and nothing has failed, it
+gets them until that time is over.
 """
 
 from __future__ import annotations
 
+import math
 import statistics
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -13,15 +17,14 @@ from dataclasses import dataclass, field
 
 from labrun.check.checks import HUNT, ISOLATED, REAL, STEPS, TESTS, Check, Part
 from labrun.check.jobs import Job
-from labrun.check.results import Finding, Results
-from labrun.scoring import Counted
-from labrun.tally import verdict_of
+from labrun.check.results import Results
 from labrun.trial_id import Key
 
 MAX_TRIALS = 500  # in a job
 MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, and long ones keep other checks waiting
 JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a job between these limits
-FIRST_HUNTS = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
+FIRST_HUNTS = 0.4  # of the remaining time of all cores: the limit for the first hunts of all parts together
+PATIENCE = 45.0  # s of trials without a new mistake, for each unit of a part's weight
 MIN_HUNT = 0.5  # s
 REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
 MIN_TELLING = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
@@ -40,9 +43,15 @@ class Planner:
     results: Results
     cores: int
     graded: Collection[str]
+    uses_all_time: bool
     busy: dict[Job, list[Key]] = field(default_factory=dict)
     impossible: set[tuple[str, str]] = field(default_factory=set)  # checks with tests that were skipped or cannot run
-    has_failed_again: bool = False  # whether the repetition of an earlier version's failure has failed
+
+    def __post_init__(self) -> None:
+        self._last_news = {part: self._time_of(part) for part in self.parts}
+
+    def note_new_mistake(self, part: Part) -> None:
+        self._last_news[part] = self._time_of(part)
 
     def next_job(self, time_left: float) -> Job | None:
         """Plan a job in virtual time. It has no trial that is known to take longer than `time_left`."""
@@ -50,11 +59,12 @@ class Planner:
         return self._first_job(checks, time_left) or self._further_job(checks, time_left)
 
     def is_needed(self, job: Job) -> bool:
-        """Whether a running job still matters. After a failure, only some trials of the first round do."""
-        if self._failure is None or job.is_repetition:
+        """Whether a running job still matters."""
+        if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]) or job.is_repetition:
             return True
-        due = self._due(job.part, job.check)
-        return any(test in due for test, _ in self.busy[job])
+        if job.is_real:  # its time does not count, so it must not prolong the check
+            return job.part in self._worth_more_time() and not self.results.has_failed(*self.parts)
+        return not any(map(self.results.is_unwritten, self.parts))
 
     # --- the first round ---
 
@@ -65,6 +75,8 @@ class Planner:
         """
         possible = self._possible(part, check)
         untried = [test for test in possible if not self.results.trials(check, test)]
+        if check == TESTS and self.results.failures_of_first_test(part) == 1 and part.is_whole:
+            return [*possible[:1], *untried]  # a second failure shows that the part is not written yet
         if check.name != REAL.name:
             return untried
         graded = [test for test in untried if self._is_graded(check, test)]
@@ -93,9 +105,7 @@ class Planner:
             return self._job_from(long[-1:], time_left)
         for check in checks:
             trials = [trial for trial in ready if trial[1] == check and trial not in long]
-            if check == STEPS:  # so a slow solution, too, gets an inspection of each part early
-                trials.sort(key=lambda trial: self._time_used(trial[0], STEPS))
-            elif check.waits_for_tests:
+            if check.waits_for_tests:
                 trials.sort(key=costs.__getitem__)
             if trials:
                 return self._job_from(trials, time_left)
@@ -124,61 +134,32 @@ class Planner:
             total += self._cost(part, check, test)
         return self._job(part, check, tests, total)
 
-    # --- after a failure ---
-
-    @property
-    def _failure(self) -> Finding | None:
-        return self.results.first_finding(self.parts)
-
     def _due(self, part: Part, check: Check) -> list[str]:
-        """Return the untried tests that the check still waits for.
-
-        After a failure, each part is inspected until it shows a finding, so that a student learns of all together. A
-        test that fails plainly may belong to a part that is not written yet, so the earlier parts finish their round.
-        """
-        untried, failure = self.untried(part, check), self._failure
-        if failure is None:
-            return untried
-        earlier = self.parts[: self.parts.index(part)]
-        if check == STEPS:
-            return [] if self.results.inspected_in(part) or any(map(self._is_unwritten, earlier)) else untried
-        if part.name == failure.part:
-            return [test for test in untried if self._matters_beside(failure, part, check, test)]
-        if self.has_failed_again or any(other.name == failure.part for other in earlier):
+        """Return the untried tests that the check waits for. An unwritten part needs only a trial for its points."""
+        if part not in self.results.reached(self.parts):
             return []
-        return untried if failure.is_ordinary else [test for test in untried if check == TESTS and test in self.graded]
-
-    def _is_unwritten(self, part: Part) -> bool:
-        """Whether all inspections of a part have failed. The later parts are then probably not written either."""
-        trials = Counted.sum(self.results.tally(STEPS).count(test, failures=["failure"]) for test in part.tests)
-        return 0 < trials.failed == trials.known
-
-    def _matters_beside(self, failure: Finding, part: Part, check: Check, test: str) -> bool:
-        """Whether a trial in the part of a failure can change the screen.
-
-        A plain trial of the same test, or of an earlier one, usually shows a mistake more simply. The points need a
-        trial of each graded test, and the grader's other checks unless a test fails even without them.
-        """
-        if test in self.graded:
-            is_plain = failure.is_ordinary and verdict_of(failure.record) == "failure"
-            return check.name in (TESTS.name, failure.check, *([] if is_plain else [ISOLATED.name, HUNT.name]))
-        if check != TESTS or not failure.is_ordinary:
-            return False
-        if part.tests.index(test) < part.tests.index(failure.record.test):
-            return self._is_unwritten(part) or self._running()[TESTS, test] > 0
-        return test == failure.record.test
+        untried = self.untried(part, check)
+        if self.results.is_unwritten(part):
+            return [test for test in untried if check == TESTS and test in self.graded]
+        return untried
 
     # --- further trials ---
 
     def _further_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
         """Plan more trials for the part that has had the least of its share of a check's time."""
-        if self._failure:
-            return None
+        parts = self._worth_more_time()
         for check in checks:
-            for part in sorted(self.parts, key=lambda part: self._time_used(part, check) / part.weight):
+            for part in sorted(parts, key=lambda part: self._time_used(part, check) / part.weight):
                 if job := self._more_trials(part, check, time_left):
                     return job
         return None
+
+    def _worth_more_time(self) -> list[Part]:
+        if any(map(self.results.is_unwritten, self.parts)):
+            return []
+        if self.uses_all_time and not self.results.has_failed(*self.parts):
+            return list(self.parts)
+        return [part for part in self.parts if self._time_of(part) < self._last_news[part] + PATIENCE * part.weight]
 
     def _more_trials(self, part: Part, check: Check, time_left: float) -> Job | None:
         """Give all tests the same time, so a short test gets many trials before a long one gets its second."""
@@ -186,6 +167,8 @@ class Planner:
         tried = [t for t in self._possible(part, check) if self.results.trials(check, t) and t not in part.scenarios]
         if check == HUNT:
             return self._job(part, HUNT, tried, seconds) if tried and seconds >= MIN_HUNT else None
+        failed = {finding.record.test for finding in self.results.findings_in(part) if finding.level == "failure"}
+        tried = [test for test in tried if test not in failed]
         costs = {test: cost for test in tried if (cost := self._cost(part, check, test)) <= time_left}
         running = self._running()
         used = {test: self.results.effort(check, test).seconds + running[check, test] * costs[test] for test in costs}
@@ -224,12 +207,12 @@ class Planner:
 
         A busy test needs a whole core on real threads, too, so these trials wait for the end of the first round.
         """
-        if self._failure or self._due_trials():
+        if self.results.has_failed(*self.parts) or self._due_trials():
             return []
         running = self._running()
         trials = {
             (part, test): self.results.trials(check, test) + running[check, test]
-            for part in self.parts
+            for part in self._worth_more_time()
             for test in self._possible(part, check)
         }
         if check.is_graded:
@@ -240,29 +223,20 @@ class Planner:
     def _is_graded(self, check: Check, test: str) -> bool:
         return check.is_graded and test in self.graded
 
-    # --- what an earlier version of the solution has shown ---
-
-    def repetition(self, finding: Finding) -> Job | None:
-        """Plan the trial of a finding, if it is selected."""
-        for part in (part for part in self.parts if part.name == finding.part):
-            for check in (check for check in self.checks if check.name == finding.check):
-                if finding.record.test in part.tests_of(check):
-                    trial = Key(finding.record.test, finding.record.seed)
-                    return Job(part, check, (trial,), 0.0, is_repetition=True)
-        return None
-
-    def repeated_inspections(self) -> Job | None:
-        """Plan the trials of one part that have shown a wrong step or a warning."""
-        for part in self.parts:
-            if trials := tuple(key for key in self.results.to_inspect if key.test in part.tests):
-                self.results.to_inspect = [key for key in self.results.to_inspect if key not in trials]
-                return Job(part, STEPS, trials, 0.0, is_repetition=True)
-        return None
-
     # --- costs ---
 
     def _possible(self, part: Part, check: Check) -> list[str]:
-        return [t for t in part.tests_of(check) if self.impossible.isdisjoint([(TESTS.name, t), (check.name, t)])]
+        """Return the tests that can show something. Slower checks would only show a plain failure again.
+
+        Isolated servers and real threads have no recording to tell mistakes apart, so after a failure in a part they
+        run only for its points.
+        """
+        tests = [t for t in part.tests_of(check) if self.impossible.isdisjoint([(TESTS.name, t), (check.name, t)])]
+        if check.name in (ISOLATED.name, REAL.name) and self.results.has_failed(part):
+            tests = [test for test in tests if test in self.graded]
+        if check in (TESTS, STEPS):
+            return tests
+        return [test for test in tests if not self.results.tally(TESTS).count(test, failures=["failure"]).failed]
 
     def _job(
         self, part: Part, check: Check, tests: Sequence[str], seconds: float, *, is_first_hunt: bool = False
@@ -273,7 +247,8 @@ class Planner:
             effort = self.results.effort(check, test)
             trials.append(Key(test, effort.next_seed))
             effort.next_seed += 1
-        return Job(part, check, tuple(trials), seconds, is_first_hunt=is_first_hunt)
+        recorded = self.results.recorded.get(part.name, {})
+        return Job(part, check, tuple(trials), seconds, is_first_hunt=is_first_hunt, recorded=recorded)
 
     def _job_seconds(self, time_left: float) -> float:
         used = sum(effort.seconds for efforts in self.results.efforts.values() for effort in efforts.values())
@@ -304,11 +279,15 @@ class Planner:
     def _running(self) -> Counter[tuple[Check, str]]:
         return Counter((job.check, test) for job, trials in self.busy.items() for test, _ in trials)
 
-    def _time_used(self, part: Part, check: Check) -> float:
-        """Return the seconds that a check has used for a part, and that its running jobs will use."""
+    def _time_used(self, part: Part, check: Check, limit: float = math.inf) -> float:
+        """Return the seconds that a check has used for a part, and up to `limit` for each of its running jobs."""
         used = sum(self.results.effort(check, test).seconds for test in part.tests_of(check))
         busy = [(job, trials) for job, trials in self.busy.items() if (job.part, job.check) == (part, check)]
-        return used + sum(job.seconds * len(trials) / len(job.trials) for job, trials in busy)
+        return used + sum(min(job.seconds, limit) * len(trials) / len(job.trials) for job, trials in busy)
+
+    def _time_of(self, part: Part) -> float:
+        """A first hunt usually ends long before its limit."""
+        return sum(self._time_used(part, check, MAX_JOB) for check in self.checks if check.weight)
 
     def _share_used(self, check: Check) -> float:
         return sum(self._time_used(part, check) for part in self.parts) / check.weight

@@ -6,18 +6,18 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 
-from labrun.check.checks import HUNT, Check, Part
+from labrun.check.checks import HUNT, TESTS, Check, Part
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
-from labrun.check.planner import Planner
-from labrun.check.results import Finding, Results
+from labrun.check.planner import MIN_JOB, Planner
+from labrun.check.results import Results
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Skip
 
 POLL = 0.05  # s
 OVERTIME = 5.0  # s for which jobs may go on after the time is over
 HUNT_OVERTIME = 20.0  # a hunt that is late may have found a failure, which it explains
-MAX_REPETITIONS = 3
+MAX_REPETITIONS = 12
 REAL_PER_CORE = 2  # jobs on real threads
 
 
@@ -37,23 +37,24 @@ class Runner:
     start: Callable[[Job], RunningJob]
     progress: Callable[[float], None]  # gets the seconds that are left
     interruptions: Interruptions
+    uses_all_time: bool = True  # unless a trial fails
+    last_failures: Sequence[Key] = ()  # the tests and seeds of the user's last run
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
     obstacles: dict[str, str] = field(default_factory=dict, init=False)  # by test: why it cannot give a verdict
     retries: int = field(default=0, init=False)  # of jobs whose process has ended too early
     unjudged: int = field(default=0, init=False)  # trials for which the machine was too busy
-    repaired: list[Finding] = field(default_factory=list, init=False)  # findings whose trials pass now
 
     def __post_init__(self) -> None:
-        self.planner = Planner(self.parts, self.checks, self.results, self.cores, self.graded)
+        self.planner = Planner(self.parts, self.checks, self.results, self.cores, self.graded, self.uses_all_time)
         self._running: list[RunningJob] = []
         self._end = 0.0
+        self._repetitions = self._plan_repetitions()
 
     def run(self, seconds: float) -> None:
         """Run for about `seconds`. However it ends, no job runs afterwards, and the results are complete."""
         self._end = time.monotonic() + seconds
         try:
-            self._repeat_findings()
             self._fill_cores()
             while self._running:
                 if self._wait():
@@ -68,20 +69,17 @@ class Runner:
     def _time_left(self) -> float:
         return self._end - time.monotonic()
 
-    def _repeat_findings(self) -> None:
-        """Repeat what has failed before the solution was changed."""
-        jobs = [(finding, job) for finding in self.results.to_repeat if (job := self.planner.repetition(finding))]
-        for finding, job in jobs[:MAX_REPETITIONS]:
-            self._start(job)
-            while self._running:
-                self._wait()
-            if self.results.findings_in(job.part):
-                self.planner.has_failed_again = True
-                break
-            if self.results.trials(job.check, finding.record.test):
-                self.repaired.append(finding)
-        if jobs:
-            self.results.to_repeat = []
+    def _plan_repetitions(self) -> list[Job]:
+        """Plan the selected trials that have failed in the user's last run, or shown a mistake before a change."""
+        trials = [(TESTS.name, key, 0) for key in self.last_failures if key not in self.results.tally(TESTS)]
+        trials += [(finding.check, finding.record.key, finding.scenario) for finding in self.results.to_repeat]
+        return [
+            Job(part, check, (key,), MIN_JOB, is_repetition=True, scenario=scenario)
+            for name, key, scenario in dict.fromkeys(trials)
+            for part in self.parts
+            for check in self.checks
+            if check.name == name and key.test in part.tests_of(check)
+        ][:MAX_REPETITIONS]
 
     # --- jobs ---
 
@@ -90,7 +88,7 @@ class Runner:
         if time_left <= 0:
             return
         while self._count(real=False) < self.cores:
-            if not self._start(planner.repeated_inspections() or planner.next_job(time_left)):
+            if not self._start(self._repetitions.pop(0) if self._repetitions else planner.next_job(time_left)):
                 break
         while self._count(real=True) < REAL_PER_CORE * self.cores:
             if not self._start(planner.real_job(time_left)):
@@ -155,7 +153,14 @@ class Runner:
         return doubtful
 
     def _add(self, job: Job, outcome: Outcome) -> None:
-        self.results.add(job.part, job.check, outcome)
+        results, key = self.results, (job.check.name, outcome.key, job.scenario)
+        known = len(results.mistakes(self.parts))
+        if outcome.scenario or not job.scenario:  # a repeated scenario is no hunt
+            results.add(job.part, job.check, outcome)
+        if len(results.mistakes(self.parts)) > known:
+            self.planner.note_new_mistake(job.part)
+        if job.is_repetition:
+            results.to_repeat = [f for f in results.to_repeat if (f.check, f.record.key, f.scenario) != key]
         if outcome.record.cause == "load":
             self.unjudged += 1
 

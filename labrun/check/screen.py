@@ -1,30 +1,28 @@
-"""The end of the output of --check: a row for each part, the findings, what has not run, and the next command."""
+"""The output of --check: a row for each part, what has not run, the list of mistakes, and the next command."""
 
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
-from labrun.check.limits import Limits
-from labrun.check.results import Finding, Warned
+from labrun.check.findings import Finding
+from labrun.check.limits import limits_of
 from labrun.check.runner import Runner
 from labrun.command_line import shell
-from labrun.command_line.options import DEFAULT_CHECK
+from labrun.command_line.options import MAX_CHECK
 from labrun.items.identities import WITHOUT_FIXTURE
-from labrun.items.inspection_summary import distinct_findings, inspection_lines
-from labrun.items.last_screen import count_rows, first_rows, fit_failure, rows_of
+from labrun.items.last_screen import fit_failure, rows_of
 from labrun.items.wrapping import wrap
-from labrun.record import Record
 from labrun.scoring import Policy
 from labrun.trials_table import table
 
 MAX_NAMES = 3  # of tests in a sentence
-MAX_WARNINGS = 2  # that are shown
-LIMITS_TITLE = "lab: limits of this check"
+MAX_ENTRY = 20  # rows
 WAYS = {
     "tests": "in virtual time",
     "steps": "in virtual time",
@@ -47,18 +45,13 @@ class Screen:
     optional_tests: Mapping[str, str] = field(default_factory=dict)  # that were left out, with their parts
 
     @property
-    def finding(self) -> Finding | None:
-        """The first finding in the first part that has one."""
-        return self.runner.results.first_finding(self.runner.parts)
+    def mistakes(self) -> list[Finding]:
+        return self.runner.results.mistakes(self.runner.parts)
 
     @property
-    def inspected(self) -> list[Record]:
-        """The trials of the selected tests that have shown a wrong step, or a warning of --inspect."""
-        return self.runner.results.inspected_in(*self.runner.parts)
-
-    @property
-    def has_mistake(self) -> bool:
-        return self.finding is not None or bool(_distinct(self.inspected, "proved"))
+    def is_wrong(self) -> bool:
+        """Whether the list has more than warnings."""
+        return any(finding.level != "warning" for finding in self.mistakes)
 
     @property
     def title(self) -> str:
@@ -72,41 +65,23 @@ class Screen:
         """Why some of the selected tests cannot give a verdict, by their names."""
         return self.runner.obstacles | dict.fromkeys(self.other_tests, WITHOUT_FIXTURE)
 
-    def inspection_lines(self, width: int) -> list[str]:
-        """Return the full list of the findings of --inspect, which stands above the title."""
-        return wrap("\n".join(inspection_lines(self.inspected)), width) if self.inspected else []
-
-    @property
-    def _limits(self) -> Limits:
-        return Limits.of(self.runner.results, self.runner.parts)
-
-    def limit_lines(self, width: int) -> list[str]:
-        """Return the full list of the unchecked rules and unreached situations, which stands above the title."""
-        return [row for line in self._limits.details() for row in wrap(line, width)]
-
-    def lines(self, width: int, height: int) -> list[str]:
-        """Return the lines below the title. They take at most `height` rows, unless that is very little."""
-        top = [*self._table(width), *wrap("\n".join(self._points()), width)] if self.policy else self._table(width)
-        command = self._next_step()
-        limits = [row for line in self._limits.summary() for row in first_rows(wrap(line, width), width, 1)]
-        room = height - count_rows([*top, *limits, *command], width)
-        notes = [row for note in self._notes(width) for row in wrap(note, width)]
-        finding = self._finding(width, room - bool(notes))
-        notes = first_rows(notes, width, max(room - count_rows(finding, width), 1))
-        return [*top, *finding, *limits, *notes, *command]
+    def lines(self, width: int) -> list[str]:
+        """Return the lines below the title."""
+        notes = [*self._points(), *limits_of(self.runner.results, self.runner.parts), *self._notes()]
+        entries = [row for number, finding in enumerate(self.mistakes, 1) for row in _entry(number, finding, width)]
+        return [
+            *self._table(width),
+            *(row for note in notes for row in wrap(note, width)),
+            *entries,
+            "",
+            *self._next_step(),
+        ]
 
     def progress(self) -> str:
         """Say what has run so far."""
         runner = self.runner
-        if repeated := next((job for job in runner.planner.busy if job.is_repetition), None):
-            return f"what was found in {repeated.part.title} before your change"
-        numbers = {
-            "wrong step": len(_distinct(self.inspected, "proved")),
-            "warning": len(_distinct(self.inspected, "warning")) + len(self._selected_warnings()),
-        }
         trials = {check.name: sum(self._trials(part, check) for part in runner.parts) for check in runner.checks}
-        cells = [counted(number, noun) for noun, number in numbers.items() if number]
-        cells += [f"{name} {number}" for name, number in trials.items() if number]
+        cells = [*_count_levels(self.mistakes), *(f"{name} {number}" for name, number in trials.items() if number)]
         return ", ".join(cells) or "the first trials"
 
     # --- the table ---
@@ -130,6 +105,7 @@ class Screen:
     def _cell(self, part: Part, check: Check, *, is_narrow: bool = False) -> str:
         """The number of trials or scenarios, as in "40" or "40 (3 failed)"; in a narrow table "3/40"."""
         failed = sum(self.runner.results.tally(check).count(test).failed for test in part.tests_of(check))
+        failed = max(failed, sum(self.runner.results.effort(check, test).failures for test in part.tests_of(check)))
         trials = self._trials(part, check)
         if not failed:
             return str(trials or "-")
@@ -137,18 +113,14 @@ class Screen:
 
     def _verdict(self, part: Part) -> str:
         results = self.runner.results
-        if results.findings_in(part):
-            return "FAILED"
-        inspected = results.inspected_in(part)
-        if _distinct(inspected, "proved"):
-            return "wrong step"
+        if part not in results.reached(self.runner.parts):
+            return "not run"
+        if findings := results.findings_in(part):
+            return findings[0].level.replace("failure", "FAILED")
         if any(test in self.runner.obstacles for test in part.tests):
             return "incomplete"
         if not self._trials(part, TESTS):
             return "not run"
-        of_trials = sum(warned.part == part.name for warned in results.warnings.values())
-        if warnings := of_trials + len(_distinct(inspected, "warning")):
-            return counted(warnings, "warning")
         lacks_trials = any(self.runner.planner.untried(part, check) for check in self.runner.checks)
         return "nothing yet" if lacks_trials else "nothing found"
 
@@ -170,40 +142,29 @@ class Screen:
                 yield f"not run yet, and worth {worth:g} more points: {tests}"
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
-            if self.finding and not any(e.has_lost for e in every):
-                yield "the finding below has cost no points so far, but it shows a real mistake"
+            if self.is_wrong and not any(e.has_lost for e in every):
+                yield "the mistakes below have cost no points so far"
 
     # --- below the table ---
 
-    def _finding(self, width: int, room: int) -> list[str]:
-        finding = self.finding
-        if finding is None:
-            return []
-        screen = fit_failure(finding.record.changed(repeat=""), finding.text, width, room)
-        title = f" first finding: {_where(finding)} ".center(width, "-")
-        return [title, *screen.message, *rows_of(screen.sections, width)]
-
-    def _notes(self, width: int) -> Iterator[str]:
+    def _notes(self) -> Iterator[str]:
         runner, results = self.runner, self.runner.results
         if file := runner.interruptions.changed_file:
             yield f"{file.name} changed during the check, which stopped; trials that ended afterwards do not count"
         if runner.errors:
             yield f"could not run {runner.errors[0]}"
-        yield from self._inspection_note()
         yield from self._obstacles()
-        yield from self._warnings(width)
         if results.polling:
             yield results.polling.message
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
         if runner.unjudged:
             yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
-        if runner.retries and not (runner.errors or self.finding):
+        if runner.retries and not (runner.errors or self.is_wrong):
             yield f"started {counted(runner.retries, 'job')} again, because a process ended early or was killed"
-        if runner.repaired:
-            repaired = listed([_where(f) for f in runner.repaired], MAX_NAMES)
-            yield f"failed before your change, and passes now: {repaired}"
-        if self.optional_tests and not self.has_mistake:
+        if unwritten := next(filter(results.is_unwritten, runner.parts), None):
+            yield f"the check ends with part {unwritten.title}, because its first test keeps failing"
+        if self.optional_tests and not self.is_wrong:
             test, part = next(iter(self.optional_tests.items()))
             command = shell.join(["pytest", "-m", part, "-k", test, *self.solution_options, "--check"])
             yield f"optional, and not checked: {listed(list(self.optional_tests), MAX_NAMES)}. To check one: {command}"
@@ -217,38 +178,11 @@ class Screen:
         for reason, names in tests.items():
             yield f"could not check {listed(names, MAX_NAMES)}: {'it' if len(names) == 1 else 'each'} {reason}"
 
-    def _inspection_note(self) -> Iterator[str]:
-        """Refer to the list above the title, which may have left the screen."""
-        proved, warnings = (_distinct(self.inspected, certainty) for certainty in ("proved", "warning"))
-        numbers = [
-            counted(len(found), noun) for found, noun in ((proved, "wrong step"), (warnings, "warning")) if found
-        ]
-        if numbers:
-            yield f"{joined(numbers)} in the list above; the list costs no points"
-
-    def _warnings(self, width: int) -> Iterator[str]:
-        """Show the first warnings, and all leaks in one row. Beside a failure, all warnings share one row."""
-        warnings = self._selected_warnings()
-        if self.finding:
-            yield from _in_one_row(warnings, "warning", width)
-            return
-        others = [warned for warned in warnings if not warned.is_leak]
-        yield from (f"warning: {warned.text}" for warned in others[:MAX_WARNINGS])
-        if len(others) > MAX_WARNINGS:
-            yield f"and {counted(len(others) - MAX_WARNINGS, 'other warning')}"
-        yield from _in_one_row([warned for warned in warnings if warned.is_leak], "leak", width)
-
-    def _selected_warnings(self) -> list[Warned]:
-        """Return the warnings of the selected parts, with the leaks last."""
-        parts = [part.name for part in self.runner.parts]
-        selected = (warned for warned in self.runner.results.warnings.values() if warned.part in parts)
-        return sorted(selected, key=lambda warned: warned.is_leak)
-
     def _gaps(self) -> list[str]:
-        """Describe what has never run, in the parts before the first finding."""
+        """Describe what has never run, in the parts before the first failure."""
         gaps = []
         for part in self.runner.parts:
-            if self.runner.results.findings_in(part):
+            if self.runner.results.has_failed(part):
                 break
             missing = []
             for check in self.runner.checks:
@@ -262,7 +196,7 @@ class Screen:
     def _next_check(self) -> list[str]:
         """Return the option for a check that has the time for all remaining trials."""
         minutes = math.ceil(self.runner.planner.seconds_for_first_round() / 60)
-        is_enough = 60 * minutes <= float(DEFAULT_CHECK) or self.runner.interruptions.has_happened
+        is_enough = 60 * minutes <= MAX_CHECK or self.runner.interruptions.has_happened
         return ["--check"] if is_enough else ["--check", str(60 * minutes)]
 
     def _next_step(self) -> list[str]:
@@ -270,21 +204,18 @@ class Screen:
         again = ["pytest", *self.selection, *self.solution_options]
         if self.runner.interruptions.changed_file:
             return ["Your files have changed. Next, check them again:", shell.join([*again, "--check"])]
-        if self.finding:
-            return ["Not done. Next, repeat the failure to see its full report:", self.finding.record.repeat]
-        if wrong_steps := _distinct(self.inspected, "proved"):
-            return [
-                "Not done, although no test has failed. Next, see the first wrong step again:",
-                wrong_steps[0].repeat,
-            ]
-        warned: list[Record | Warned] = [*_distinct(self.inspected, "warning"), *self._selected_warnings()]
-        if warned:
-            return ["Nothing failed, but there is a warning. Next, see it again:", warned[0].repeat]
+        if mistakes := self.mistakes:
+            verdict = "Not done:" if self.is_wrong else "Nothing failed, but the list has"
+            found = joined(_count_levels(mistakes))
+            return [f"{verdict} {found}. After your changes, run:", shell.join([*again, "--check"])]
         if self._gaps() or self.runner.errors:
             return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, *self._next_check()])]
         if self.obstacles:
             command = [*again, "--sim", "-ra"]
             return ["Nothing failed, but some tests were not checked. Next, run them as usual:", shell.join(command)]
+        if partial := [part.name for part in self.runner.parts if part.name and not part.is_whole]:
+            command = ["pytest", "-m", " or ".join(partial), *self.solution_options, "--check"]
+            return ["Nothing found in the selected tests. Next, check all tests:", shell.join(command)]
         done = "Done, as far as these checks can tell."
         if self.next_part:
             command = ["pytest", "-m", self.next_part, *self.solution_options, "--sim"]
@@ -294,23 +225,17 @@ class Screen:
         return [f"{done} To search for rarer mistakes:", shell.join([*again, "--check", "600"])]
 
 
-def _distinct(inspected: Sequence[Record], certainty: str) -> list[Record]:
-    """Return one trial for each different finding of this certainty."""
-    return [record for finding, record in distinct_findings(inspected) if finding.certainty == certainty]
+def _entry(number: int, finding: Finding, width: int) -> list[str]:
+    """Show a finding as a run of the tests shows its first failure."""
+    record = finding.record
+    where = "a hunt" if finding.check == HUNT.name else f"{record.test} {WAYS[finding.check]}"
+    title = f" {number}. {finding.part and f'{finding.part}, '}{finding.level} in {where} ".center(width, "=")
+    screen = fit_failure(record, finding.text, width, MAX_ENTRY)
+    return ["", title, *screen.message, *rows_of(screen.sections, width)]
 
 
-def _in_one_row(warnings: Sequence[Warned], noun: str, width: int) -> list[str]:
-    """Count some warnings, and quote the beginning of the first one."""
-    if not warnings:
-        return []
-    label = noun if len(warnings) == 1 else f"{counted(len(warnings), noun)}, such as"
-    return first_rows(wrap(f"{label}: {warnings[0].text.removeprefix('LeakWarning: ')}", width), width, 1)
-
-
-def _where(finding: Finding) -> str:
-    if finding.check == HUNT.name:
-        return f"a scenario of the hunt in {finding.part}"
-    return f"{finding.record.test} {WAYS[finding.check]}"
+def _count_levels(findings: Sequence[Finding]) -> list[str]:
+    return [counted(number, level) for level, number in Counter(finding.level for finding in findings).items()]
 
 
 def _by_part(tests: Sequence[str], parts: Mapping[str, str]) -> list[str]:

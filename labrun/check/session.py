@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import shutil
+import math
 import time
 import zlib
 from collections.abc import Iterable, Sequence
@@ -23,25 +23,25 @@ from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.results import Results
 from labrun.check.runner import Runner
-from labrun.check.screen import LIMITS_TITLE, Screen
+from labrun.check.screen import Screen
 from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import is_named, names_in_part
-from labrun.command_line.options import get_option
+from labrun.command_line.options import MAX_CHECK, get_option
+from labrun.command_line.seeds import failed_seeds
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
-from labrun.items.inspection_summary import INSPECTION_TITLE
 from labrun.lab_files import HOME, MANIFEST
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
+from labrun.trial_id import Key
 from labrun.trials.tools import tools_of
 from labrun.version import lab_version
 
 CONFTEST = "conftest.py"
 FILES_OF_TESTS = ("test_*.py", "*_test.py", CONFTEST, FILE_NAME)
 SECONDS_BETWEEN_LINES = 0.25  # of progress
-ROWS_AROUND = 3  # the title, an empty line above it, and the prompt
 
 
 class CheckSession:
@@ -109,18 +109,34 @@ class CheckSession:
         fresh = Results(self._version(files), s.seeds.first, addresses=self._addresses)
         results = saved_results.load(cache, key, fresh, start_again=get_option(config, "--seed") is not None)
         checks, graded = checks_for(parts, self._policy), graded_tests(self._policy) if self._policy else set()
-        runner = Runner(parts, checks, results, graded, self._cores, self._start, self._progress, interruptions)
+        runner = Runner(
+            parts,
+            checks,
+            results,
+            graded,
+            self._cores,
+            self._start,
+            self._progress,
+            interruptions,
+            uses_all_time=s.check != math.inf,
+            last_failures=self._last_failures(),
+        )
         next_part = self._part_after(parts, items)
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
         self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out)
         began = time.monotonic()
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             try:
-                runner.run(s.check)
+                runner.run(s.check if runner.uses_all_time else MAX_CHECK)
             finally:  # a closed terminal raises an error
                 results.runs, results.seconds = results.runs + 1, results.seconds + time.monotonic() - began
                 saved_results.save(cache, key, results)
         self._replace_line("")
+
+    def _last_failures(self) -> list[Key]:
+        """Return the first seed with which each selected test has failed in the user's last run."""
+        seeds = failed_seeds(self._config)
+        return [Key(test, seeds[address][0]) for test, address in self._addresses.items() if address in seeds]
 
     def _cache_key(self) -> str:
         s = get_settings(self._config)
@@ -175,7 +191,7 @@ class CheckSession:
             reporter.write_line(f"checking {joined(part.title for part in self._screen.runner.parts)} ...")
             reporter.flush()
         elif reporter.isatty and now > self._shown_at + SECONDS_BETWEEN_LINES:
-            self._replace_line(f"checking, {seconds_left:.0f} s left: {self._screen.progress()}")
+            self._replace_line(f"checking, at most {seconds_left:.0f} s left: {self._screen.progress()}")
         else:
             return
         self._shown_at = now
@@ -190,7 +206,7 @@ class CheckSession:
         screen = self._screen
         if screen is None:
             return
-        if screen.has_mistake:
+        if screen.is_wrong:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
         elif screen.runner.interruptions.has_happened:
             session.exitstatus = pytest.ExitCode.INTERRUPTED
@@ -200,16 +216,8 @@ class CheckSession:
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
 
     def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
-        width = terminal_width(self._config)
-        if lines := screen.inspection_lines(width):
-            reporter.write_sep("=", INSPECTION_TITLE)
-            reporter.write_line("\n".join(lines))
-        if lines := screen.limit_lines(width):
-            reporter.write_sep("=", LIMITS_TITLE)
-            reporter.write_line("\n".join(lines))
-        reporter.write_sep("=", screen.title, **{"red" if screen.has_mistake else "green": True})
-        height = shutil.get_terminal_size().lines - ROWS_AROUND
-        for line in screen.lines(width, height):
+        reporter.write_sep("=", screen.title, **{"red" if screen.is_wrong else "green": True})
+        for line in screen.lines(terminal_width(self._config)):
             reporter.write_line(line)
 
 
@@ -250,12 +258,11 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         tests,
         scenarios=frozenset(item.stash[TRIAL].test for item in items if item.get_closest_marker("hunt")),
         has_hunt=has_hunt,
-        is_whole=bool(of_lab) and of_lab <= set(tests),
+        is_whole=of_lab <= set(tests) if has_hunt else bool(name) and not items[0].config.option.keyword,
         has_rules=rules is not None,
         extended_rules=rules.extended if rules else frozenset(),
         newest_rules=rules.newest if rules else frozenset(),
         weight=described.weight if described else Part.weight,
-        inspected=frozenset(lab.inspected_tests),
     )
 
 

@@ -7,6 +7,7 @@ conftest.py files, and a name that is taken already is left to its owner.
 from __future__ import annotations
 
 import argparse
+import math
 import re
 from typing import Any, Literal, NamedTuple, get_args
 
@@ -62,7 +63,6 @@ class Amount(NamedTuple):
     seconds: float | None = None  # of real time
     scenarios: int | None = None
     is_one_round: bool = False  # whether it ends earlier, as soon as it has tried each situation
-    shrinks: bool = True
 
     @property
     def word(self) -> str:
@@ -79,12 +79,15 @@ class Amount(NamedTuple):
 
 
 DEFAULT_AMOUNT = "30"
-DEFAULT_CHECK = "120"  # s
-DEFAULTS_IF_ALONE = {"--hunt": DEFAULT_AMOUNT, "--check": DEFAULT_CHECK}
+MAX_CHECK = 120  # s, if --check has no value
+DEFAULTS_IF_ALONE = {"--hunt": DEFAULT_AMOUNT, "--check": ""}
 """The options whose value may be omitted."""
 
 
 def _parse_seconds(text: str) -> float:
+    """Read the value of --check. Without one, the user sets no limit."""
+    if not text:
+        return math.inf
     amount = Amount.parse(text)
     if amount is None or amount.seconds is None:
         raise pytest.UsageError(f"--check takes a number of seconds, as in --check 300, not {text!r}")
@@ -107,11 +110,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--check": {
         "metavar": "SECONDS",
         "nargs": "?",
-        "const": DEFAULT_CHECK,
+        "const": "",
         "type": _parse_seconds,
         "help": "answer 'Am I done?': run the tests in all ways that the lab has, such as hunts, the race detector and "
         "real threads, on all cores, and add up the results while the solution is unchanged "
-        f"(default: {DEFAULT_CHECK} s)",
+        f"(default: while it finds new mistakes, for at most {MAX_CHECK} s)",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
     "--seed": {
@@ -156,8 +159,8 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--inspect": {
         **FLAG,
-        "help": "run lab tests in virtual time, record the servers' fields, and list each wrong step with its line, "
-        "even if the test passes. This changes no verdict",
+        "help": "run lab tests or a hunt in virtual time, record the servers' fields, and list each wrong step "
+        "with its line, even if the test passes. This changes no verdict",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--watch": {

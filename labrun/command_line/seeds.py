@@ -64,6 +64,15 @@ def read_seeds(config: pytest.Config) -> Seeds:
     return Seeds(int(first), failed)
 
 
+def failed_seeds(config: pytest.Config) -> dict[str, list[int]]:
+    """Return the seeds of the previous run's failed trials, by the addresses of their tests."""
+    cache = getattr(config, "cache", None)
+    if cache is None:
+        return {}
+    seeds = Seeds(cache.get(SAVED_SEED, 0))
+    return {test: list(map(seeds.of, trials)) for test, trials in cache.get(SAVED_FAILURES, {}).items()}
+
+
 def save_seeds(
     config: pytest.Config, seeds: Seeds, selected: Iterable[TrialId] = (), records: Sequence[Record] = ()
 ) -> None:

@@ -6,6 +6,7 @@ read. It raises pytest.UsageError for options that contradict each other.
 
 from __future__ import annotations
 
+import math
 import re
 import sys
 import tempfile
@@ -102,7 +103,7 @@ class Settings:
     def _description(self) -> str:
         solution, piece = self.solution, self.solution.piece
         if self.check:
-            return f"lab: {piece.option} {solution.what} --check {self.check:g}"
+            return f"lab: {piece.option} {solution.what} --check{'' if self.check == math.inf else f' {self.check:g}'}"
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
@@ -178,7 +179,6 @@ def _read(config: pytest.Config) -> Settings:
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
         (watch and isolate, "--watch cannot see the fields of servers in other processes: remove --isolate"),
         (inspect and isolate, "--inspect cannot see the fields of servers in other processes: remove --isolate"),
-        (inspect and hunt, "--inspect looks at the lab's tests: remove --hunt"),
         (watch and not sim, "--watch records fields in virtual time only, not on real threads: add --sim"),
         (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
         (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),

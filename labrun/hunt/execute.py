@@ -13,6 +13,7 @@ import functools
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial, hunts_of
 from labrun.hunt.steps import Scenario
@@ -21,11 +22,19 @@ from labrun.scoring import ExtendedRules
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
+from labrun.trials.evidence import explain
+from labrun.trials.similar_failure import symptom_of
+from labrun.trials.trial_run import MAX_FILES, LabTest
+from labrun.trials.virtual_time import Window
 from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
+from labwatch.source import Source
 
 __tracebackhide__ = True
+
+Depth = Literal["verdict", "messages", "steps"]
+"""How closely a run is examined. With "messages", its outcome has symptoms; with "steps", also those of a recording."""
 
 
 @dataclass(frozen=True)
@@ -50,6 +59,10 @@ class Target:
     def habits(self) -> Habits:
         """The solutions' habits. The first access runs the probe."""
         return self.plan.probe(self.solutions)
+
+    @functools.cached_property
+    def source(self) -> Source:
+        return Source(*(solution.modules()[:MAX_FILES] for solution in self.solutions))
 
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
         """Return the patterns whose situations can occur in the solutions' design."""
@@ -82,21 +95,40 @@ class Target:
         )
 
 
-def execute(target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bool = False) -> Outcome:
-    trial = target.trial(scenario, seed, target.habits, wait_for_calls=wait_for_calls)
+def execute(
+    target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bool = False, depth: Depth = "verdict"
+) -> Outcome:
+    trial = target.trial(scenario, seed, target.habits, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict")
+    if depth == "steps":
+        trial.window, trial.shared_source = Window(only_changes=True), target.source
+    error = None
     try:
         trial.run()
     except (SolutionError, Unsupported):
         raise
     except Exception as e:
-        outcome = trial.outcome()
+        error, outcome = e, trial.outcome()
         cause, outcome.message = cause_of(e), message_of(e)
         outcome.kind = cause, e.broken[0].rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
         if outcome.has_reached_check and cause == "lab" and not failed_in_background and not wait_for_calls:
-            return execute(target, scenario, seed, wait_for_calls=True)
+            return execute(target, scenario, seed, wait_for_calls=True, depth=depth)
     else:
         outcome = trial.outcome()
     if trial.rules:
         outcome.warnings = trial.rules.warnings | outcome.warnings
+    if depth != "verdict":
+        outcome.symptoms = _symptoms(trial, outcome, error)
     return outcome
+
+
+def _symptoms(trial: ScenarioTrial, outcome: Outcome, error: Exception | None) -> list[str]:
+    """A warning is another symptom after a harmful step than without one, because it may be an effect."""
+    from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
+
+    steps = inspect_trial(trial, LabTest(), error).findings if trial.recording else ()
+    found = [f"{step.certainty}: {step.kind} at {step.place}" for step in steps]
+    if error is not None:
+        return [*found, f"{trial.test}, {symptom_of(error)}: {explain(trial, (), error).mistake}"]
+    cause = next((step.kind for step in steps if step.has_effect), "")
+    return [*found, *(f"{kind}: {cause}" for kind in outcome.warnings)]

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Any, NamedTuple, Protocol, runtime_checkable
+from typing import Any, ClassVar, NamedTuple, Protocol, runtime_checkable
 
 from labrun.catalog.record import Lab
 from labrun.hunt.steps import Scenario, Step
@@ -15,6 +15,7 @@ from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
 from labrun.trials.tools import tools_of
 from labrun.trials.virtual_time import VirtualTrial
+from labwatch.source import Source
 
 
 @dataclass
@@ -33,6 +34,7 @@ class Outcome:
     has_missed_a_state: bool = False  # whether a step has waited in vain
     has_reached_check: bool = False  # whether the last check has begun
     timed_steps: tuple[Step, ...] = ()  # the scenario's steps, with a pause in ms in place of each wait
+    symptoms: Sequence[str] = ()  # of an inspected scenario: a text for each wrong step, warning and failure
 
     def is_like(self, other: Outcome) -> bool:
         """Whether it has the other outcome's kind of failure, or if both have passed, the kind of its first warning."""
@@ -82,6 +84,10 @@ class ScenarioTrial(VirtualTrial, ABC):
 
     scenario: Scenario
     wait_for_calls: bool  # pause before the last check
+    shared_source: Source | None = None  # an index for many scenarios, which does not know what has run
+
+    def source(self, error: BaseException | None = None) -> Source:
+        return self.shared_source or super().source(error)
 
     @abstractmethod
     def outcome(self) -> Outcome:
@@ -91,6 +97,8 @@ class ScenarioTrial(VirtualTrial, ABC):
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Plan(ABC):
     """How a lab hunts in one of its parts."""
+
+    inspects_every: ClassVar[int] = 1  # --inspect records one of so many scenarios
 
     part: str
     config: Mapping[str, int | bool] = field(default_factory=dict)  # more arguments of make_config
@@ -109,6 +117,10 @@ class Plan(ABC):
     @abstractmethod
     def vary(self, rng: Random, scenario: Scenario) -> Scenario:
         """Return a scenario with a few random changes."""
+
+    @abstractmethod
+    def extend(self, rng: Random, scenario: Scenario) -> Scenario:
+        """Return the scenario with a longer fault, or with a further one at its beginning or end."""
 
     @abstractmethod
     def simpler(self, step: Step) -> Iterator[Step]:

@@ -18,7 +18,7 @@ from random import Random
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.command_line.options import Amount
-from labrun.hunt.execute import Target, execute
+from labrun.hunt.execute import Depth, Target, execute
 from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.rounds import Rounds, Tries
 from labrun.hunt.shrink import smaller
@@ -33,6 +33,7 @@ PATTERN_SHARE, VARIANT_SHARE = 0.45, 0.3  # of the scenarios; the others are ran
 BOUNDARY_SHARE = 0.3  # of the scenarios in a part with boundaries; the shares above divide the rest
 UNTRIED_SHARE = 0.6  # of the first scenarios, for the patterns that the hunt has not tried yet
 DUTY_SHARE = 0.3  # of the scenarios, after which the servers' duties are checked
+EXTENDED_SHARE = 0.4  # of the scenarios, which get a longer or a further fault
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -51,13 +52,18 @@ class Found:
 
 @dataclass
 class Hunt:
-    """One hunt. It calls `progress` after each run of a scenario."""
+    """One hunt. It calls `progress` after each run of a scenario.
+
+    With `inspect`, it looks for the symptoms of each scenario, and passes on the outcome and the scenario's number.
+    """
 
     target: Target
     seed: int
     amount: Amount
     progress: Callable[[Hunt], None] = lambda hunt: None
+    inspect: Callable[[Outcome, int], None] | None = None
     scenarios: int = 0  # so far
+    failures: int = 0  # among them
     found: Found | None = None
     warnings: dict[str, str] = field(default_factory=dict)  # the first one of each kind
     warned: Found | None = None  # the first scenario that has passed with a warning
@@ -116,12 +122,17 @@ class Hunt:
                 self.try_next()
             if self.found and self.found.number:
                 self._show_harm(self.found)
-            if self.amount.shrinks and (found := self.found or self.warned):
+            if found := self.found or self.warned:
                 self._shrink(found)
         except KeyboardInterrupt:
             if not self.found:
                 raise
         return self.found
+
+    def run_to_the_limit(self) -> None:
+        """Search on after a failure, and shrink nothing."""
+        while not self._is_over():
+            self.try_next()
 
     def _is_over(self) -> bool:
         is_round_over = self._patterns.is_first_round_over and self._boundaries.is_first_round_over
@@ -129,13 +140,17 @@ class Hunt:
 
     def try_scenario(self, scenario: Scenario, seed: int, number: int = 0) -> Found | None:
         """Run a scenario. `number` is 0 for one that failed in an earlier hunt."""
-        self.last = outcome = self._run(scenario, seed)
+        depth: Depth = "messages" if number % self.target.plan.inspects_every else "steps"
+        self.last = outcome = self._run(scenario, seed, depth if self.inspect else "verdict")
+        if self.inspect:
+            self.inspect(outcome, number)
         if outcome.kind:
-            self.found = Found(outcome, number, outcome, self.cpu)
+            self.failures += 1
+            self.found = self.found or Found(outcome, number, outcome, self.cpu)
         elif outcome.warnings:
             self.warned = self.warned or Found(outcome, number, outcome, self.cpu)
             self.warnings = outcome.warnings | self.warnings
-        if number:  # otherwise an earlier hunt would change the scenarios of this seed
+        if number and not outcome.kind:  # an earlier hunt must not change the scenarios of this seed
             self._count_situations(outcome)
         return self.found
 
@@ -151,8 +166,11 @@ class Hunt:
         rng = Random(f"{self.seed}:{self.target.test}:story {number}")
         rounds = self._choose_rounds(rng)
         scenario, seed = rounds.draw() if rounds else self._draw(rng), rng.randrange(MAX_SEED)
-        checks_duties = self.target.extended_rules == "all" and rng.random() < DUTY_SHARE
-        self.try_scenario(replace(scenario, checks_duties=checks_duties), seed, number)
+        if self.target.extended_rules == "all":  # other policies keep their scenarios, and so their points
+            scenario = replace(scenario, checks_duties=rng.random() < DUTY_SHARE)
+            if rng.random() < EXTENDED_SHARE:
+                scenario = self.target.plan.extend(rng, scenario)
+        self.try_scenario(scenario, seed, number)
         if rounds and self.last:
             rounds.note(self.last)
         self.scenarios = number
@@ -174,9 +192,9 @@ class Hunt:
         (situation,) = rng.choices(list(self._seen), [1 / count**2 for count in self._seen.values()])
         return self.target.plan.vary(rng, self._examples[situation])
 
-    def _run(self, scenario: Scenario, seed: int) -> Outcome:
+    def _run(self, scenario: Scenario, seed: int, depth: Depth = "verdict") -> Outcome:
         with paused_garbage_collector():
-            return execute(self.target, scenario, seed)
+            return execute(self.target, scenario, seed, depth=depth)
 
     def _show_harm(self, found: Found) -> None:
         """Replace a broken rule by a worse one that follows from it."""

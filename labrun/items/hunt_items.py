@@ -3,6 +3,9 @@
 Worker k uses the seed of trial k. A failure has a Record like that of any lab test. Its report shows the scenario as a
 lab test for a file of its own. pytest's cache keeps the scenario, and the next hunt with the same options starts with
 it. --check leaves shrinking to this next hunt.
+
+With --inspect, the search records only the changes of fields. A scenario with a new symptom then runs again with a full
+recording, and only that run is reported.
 """
 
 from __future__ import annotations
@@ -11,7 +14,6 @@ import contextlib
 import sys
 import time
 import traceback
-import zlib
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -28,14 +30,16 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome
+from labrun.hunt.saved import SavedScenarios
 from labrun.hunt.search import Found, Hunt
-from labrun.hunt.steps import Scenario, Step
-from labrun.items import RUNNER
+from labrun.hunt.steps import Scenario
+from labrun.items import RECORDED, REPORT_SCENARIO, RUNNER
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
 from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
+from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
 from labsim import Unsupported
@@ -106,6 +110,9 @@ class HuntRunner(ItemRunner):
         solutions = s.solutions.of(lab_of_part(node.part))
         self._target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules)
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
+        self.hunt.inspect = self._inspect_scenario if s.inspect else None
+        self._report_scenario = item.config.stash.get(REPORT_SCENARIO, None)
+        self._saved = SavedScenarios(getattr(item.config, "cache", None), self._target, self.hunt.seed)
         self._error: Exception | None = None  # of `execution`
         self._progress_time = 0.0  # when progress was last shown
         self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
@@ -114,10 +121,10 @@ class HuntRunner(ItemRunner):
         self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
         try:
             with no_output():
-                found = self._repeat_last() or self.hunt.run()
+                found = self._search()
         except KeyboardInterrupt:
             if self.hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
-                self._repeat_with_journal(self.hunt.last)
+                self._repeat_with_journal(self.hunt.last, Window())
             raise
         finally:
             self._clear_progress()
@@ -127,9 +134,10 @@ class HuntRunner(ItemRunner):
                 f"{hunt.cpu:.1f} s of processor time"
             )
         if found:
-            self._save(found)
-            self._repeat_with_journal(found.outcome)
-            raise HuntFailure(found, self._stack_of_error() or self._rest_of_message())
+            if not self._report_scenario:
+                self._saved.save(found.outcome)
+            self._repeat_with_journal(found.outcome, None if self._report_scenario else Window())
+            raise HuntFailure(found, self._details())
         self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
@@ -149,7 +157,7 @@ class HuntRunner(ItemRunner):
             if tries.count and not tries.is_reached:
                 self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
 
-    def _repeat_with_journal(self, outcome: Outcome) -> None:
+    def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
         self.execution = self._target.trial(
             outcome.scenario,
             outcome.seed,
@@ -157,7 +165,7 @@ class HuntRunner(ItemRunner):
             wait_for_calls=outcome.waited_for_calls,
             keep_journal=True,
         )
-        self.execution.window = Window()
+        self.execution.window, self._error = window, None
         try:
             with no_output():
                 self.execution.run()
@@ -200,39 +208,50 @@ class HuntRunner(ItemRunner):
             marker += f', schedule="{self.settings.schedule}"'
         return self._target.plan.as_test(outcome.scenario, outcome.lines, marker)
 
-    @property
-    def _cache_keys(self) -> list[str]:
-        """The keys in pytest's cache: for a hunt with these options, and the one that earlier releases used for all."""
-        target = self._target
-        base, *above = (solution.file for solution in target.solutions)
-        options = str(base), " ".join(map(str, above)) or None, target.schedule, target.race_share
-        return [f"lab/hunt/{self.node.part}-{zlib.crc32(str(key).encode()):08x}" for key in (options, base)]
-
-    def _repeat_last(self) -> Found | None:
-        cache = getattr(self.item.config, "cache", None)
-        if not cache:
-            return None
-        for key in self._cache_keys:
-            saved = cache.get(key, None)
-            if saved is None:
-                continue
-            steps = tuple(Step(*step) for step in saved["steps"])
-            checks_duties = saved.get("checks_duties", False) and self._target.extended_rules == "all"
-            scenario = Scenario(self.node.part, saved["servers"], steps, checks_duties)
-            found = self.hunt.try_scenario(scenario, saved["seed"])
-            self.print_line(f"  the scenario that failed in the last hunt {'fails again' if found else 'passes now'}")
+    def _search(self) -> Found | None:
+        """Begin with the saved scenarios. A job of --check repeats one of them, or searches on after a failure."""
+        hunt, saved_scenarios = self.hunt, self._saved.load(self.hunt.amount.scenarios or 0)
+        if self._report_scenario:
+            if hunt.amount.scenarios is None:
+                hunt.run_to_the_limit()
+            elif saved := next(saved_scenarios, None):
+                hunt.try_scenario(saved.scenario, saved.seed)
+            return hunt.found
+        for saved in saved_scenarios:
+            found = hunt.try_scenario(saved.scenario, saved.seed)
+            if found or not (hunt.warned or self.findings):
+                verdict = "fails again" if found else "passes now"
+                verdict = "fails again" if found else "passes now"
+                self.print_line(f"  the scenario that failed in the last hunt {verdict}")
             if found:
-                return found if saved.get("is_shrunk", True) else self.hunt.run()
-            cache.set(key, None)  # not at the end of the hunt, when another process may have saved a new scenario
-        return None
+                return found if saved.is_shrunk else hunt.run()
+            self._saved.note_pass(saved)  # not at the end of the hunt, when another process may have saved a new one
+        return hunt.run()
 
-    def _save(self, found: Found) -> None:
-        cache = getattr(self.item.config, "cache", None)
-        if cache:
-            scenario = found.outcome.scenario
-            saved = {"servers": scenario.servers, "steps": scenario.steps, "seed": found.outcome.seed}
-            saved |= {"is_shrunk": self.hunt.amount.shrinks, "checks_duties": scenario.checks_duties}
-            cache.set(self._cache_keys[0], saved)
+    def _inspect_scenario(self, outcome: Outcome, number: int) -> None:
+        """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
+        recorded = self.item.config.stash.setdefault(RECORDED, {})
+        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if symptom not in recorded]
+        if not new:
+            return
+        recorded.update(dict.fromkeys(new, (self.node.test, "")))
+        earlier = self.findings
+        self._repeat_with_journal(outcome, Window())
+        self.inspect(LabTest(), self._error)
+        if self._report_scenario:
+            number = number or self.hunt.amount.scenarios or 1
+            self._saved.save(outcome, number)
+            warnings = {"warnings": tuple(outcome.warnings.values()), "warning_kinds": tuple(outcome.warnings)}
+            record = super().record(self._error).changed(seed=self.hunt.seed, repeat=self._command(number), **warnings)
+            self._report_scenario(record, "\n  ".join([record.message, *self._details()]), number)
+        self.findings = tuple({finding.key: finding for finding in (*self.findings, *earlier)}.values())
+
+    def _details(self) -> list[str]:
+        return self._stack_of_error() or self._rest_of_message()
+
+    def _command(self, scenarios: int) -> str:
+        """Return the command that repeats the hunt up to a scenario."""
+        return repeat_command(self.item.config, replace(self.settings, hunt=Amount(scenarios=scenarios)), self.node)
 
     def _progress(self, hunt: Hunt) -> None:
         now = time.monotonic()
@@ -254,13 +273,12 @@ class HuntRunner(ItemRunner):
         with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
             print(text, end="", file=sys.__stdout__, flush=True)
 
-    def record(self, report: pytest.TestReport, error: BaseException | None) -> Record:
-        record = super().record(report, error)
-        found, s = self.hunt.found, self.settings
+    def record(self, error: BaseException | None) -> Record:
+        record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
         if found:
-            s = replace(s, hunt=Amount(scenarios=max(1, found.number)))
-            record = record.changed(story=self._as_test(found.outcome))
-        elif self.hunt.scenarios:
-            record = record.changed(unchecked=tuple(map(shown, self._target.habits.unchecked)))
-        repeat = repeat_command(self.item.config, s, self.node)
-        return record.changed(seed=self.hunt.seed, repeat=repeat)
+            return record.changed(story=self._as_test(found.outcome), repeat=self._command(max(1, found.number)))
+        if self.hunt.scenarios:
+            return record.changed(
+                unchecked=(*map(shown, self._target.habits.unchecked), *self.uninspected), broken=(), broken_rules=()
+            )
+        return record

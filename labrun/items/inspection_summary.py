@@ -25,5 +25,7 @@ def inspection_lines(records: Iterable[Record]) -> Iterator[str]:
         yield "no wrong step and no warning"
     for finding, record in found:
         yield finding.headline
+        if finding.code:
+            yield f"    {finding.code}"
         yield from (f"  {fact}" for fact in finding.facts)
         yield f"  repeat with: {record.repeat}"

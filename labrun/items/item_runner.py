@@ -30,7 +30,7 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
-from labrun.items import interrupted_trials, time_limit
+from labrun.items import RECORDED, interrupted_trials, time_limit
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.shared_folder import share, shared_folder
@@ -61,9 +61,6 @@ MAX_BUSY_RUNS = 3  # how often a trial runs again
 RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
 EDITORS = ("no_summary", "xmlpath")  # pytest's options with which a program shows each failure by itself
 
-RECORDED = pytest.StashKey[
-    dict[object, tuple[str, str]]
-]()  # by symptom: the first test that showed it, and its mistake
 FAILURES = pytest.StashKey[Counter[Kind]]()  # how many failures of each kind this process has seen
 
 
@@ -90,7 +87,7 @@ class ItemRunner(ABC):
     def run(self) -> None:
         """Run the test. Raises what the test raises."""
 
-    def record(self, report: pytest.TestReport, error: BaseException | None) -> Record:
+    def record(self, error: BaseException | None) -> Record:
         """The outcome of the trial; `error` is what the test raised."""
         figures = self.execution.trial.figures if self.execution.trial else None
         failed = error is not None  # not `bool(error)`: a solution's exception may define `__bool__`
@@ -98,7 +95,7 @@ class ItemRunner(ABC):
         explanation = self.explain(error) if failed else Explanation()
         has_lines = explanation.code or explanation.fact_seed is not None  # or virtual time has none either
         return Record(
-            nodeid=report.nodeid,
+            nodeid=self.item.nodeid,
             test=self.node.test,
             trial=self.node.trial,
             seed=self.execution.seed,
@@ -118,7 +115,6 @@ class ItemRunner(ABC):
             broken_rules=tuple(broken.rule for broken in rules.broken) if rules else (),
             unchecked=(*map(shown, rules.unchecked if rules else ()), *self.uninspected),
             **(vars(figures) if figures else {}),
-            elapsed=round(report.duration, 3),
             repeat=repeat_command(self.item.config, self.settings, self.node),
             lines=tuple(self.lines),
             warnings=tuple(self.recorded_warnings)[:MAX_WARNINGS],
@@ -134,7 +130,7 @@ class ItemRunner(ABC):
         if report.when != "call" or (report.skipped and not hasattr(report, "wasxfail")):
             return
         error = call.excinfo.value if call.excinfo else None
-        record = self.record(report, error)
+        record = self.record(error).changed(elapsed=round(report.duration, 3))
         if isinstance(error, TooBusy):  # no line is to blame
             report.longrepr = record.message
         TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
@@ -175,6 +171,17 @@ class ItemRunner(ABC):
         loop = self.execution.findings.busy_loop if error is not None else None  # after a pass it is a warning
         others = self.which_half, loop and shown(loop.message(self.execution.source()))
         return replace(found, causes=(*filter(None, others), *found.causes))
+
+    def inspect(self, test: LabTest, error: Exception | None) -> None:
+        """Keep the findings of the lab's inspections. The terminal lists them at the end of the run."""
+        from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
+
+        run = self.execution
+        self.findings, self.uninspected = inspect_trial(run, test, error)
+        if run.findings.wake_ups and not self.polling:
+            self.polling = find_polling(run.findings.wake_ups, run.solutions.owns, run.source())
+            if self.polling:
+                self.print_line(f"  {self.polling.message}")
 
     def _how_to_get_facts(self, error: BaseException | None) -> tuple[str, ...]:
         """Only a trial in virtual time, and in one process, can be repeated with a recording."""
@@ -319,16 +326,9 @@ class LabTestRunner(ItemRunner):
         time_limit.restart(self.item)
 
     def _inspect(self, error: Exception | None) -> None:
-        """With --inspect, keep the findings of the lab's inspections. The terminal lists them at the end of the run."""
         if self.settings.inspect:
-            from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
-
             self._cancel_timeout()
-            self.findings, self.uninspected = inspect_trial(self.execution, self._lab_test(), error)
-            if wake_ups := self.execution.findings.wake_ups:
-                self.polling = find_polling(wake_ups, self.execution.solutions.owns, self.execution.source())
-            if self.polling:
-                self.print_line(f"  {self.polling.message}")
+            self.inspect(self._lab_test(), error)
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
         """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""
@@ -391,12 +391,12 @@ class LabTestRunner(ItemRunner):
     def _record_once(self, error: Exception) -> None:
         """Repeat the trial with a recording, unless the terminal will only refer to an earlier test's report."""
         config, run = self.item.config, self.execution
-        has_own_report = report_folder(config) or self._is_job or any(config.getoption(o, None) for o in EDITORS)
+        has_own_report = report_folder(config) or any(config.getoption(o, None) for o in EDITORS)
         if has_own_report or self.settings.isolate or self.settings.which_half or run.recording or run.journal is None:
             run.record_changes(self._lab_test(), error)
             return
         found, recorded = self.explain(error), config.stash.setdefault(RECORDED, {})
-        symptom = symptom_of(error), found.mistake
+        symptom = f"{symptom_of(error)}: {found.mistake}"
         if found.mistake and symptom in recorded:
             test, mistake = recorded[symptom]
             note = f"this looks like the failure of {test}; run this test alone to see the changes of fields"

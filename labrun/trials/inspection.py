@@ -15,7 +15,7 @@ from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import as_lines
 from labwatch.findings.finding import Finding
 from labwatch.findings.locate import locate
-from labwatch.findings.present import word
+from labwatch.findings.present import quote, word
 
 MAX_FINDINGS = 20  # of a trial
 
@@ -67,4 +67,6 @@ def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
         shown(str(finding.blamed or "")),
         shown(word(finding, trial)),
         shown_facts(as_lines(locate(finding, trial)), trial.evidence.journal),
+        shown(quote(finding.blamed, trial, str(finding.blamed))) if finding.blamed else "",
+        finding.has_effect,
     )

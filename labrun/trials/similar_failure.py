@@ -11,14 +11,16 @@ from labrun.record import cause_of, message_of, without_numbers
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.world_trial import failure_of
+from labrun.watchers.rule_check import PaperBroken
 from labwatch.findings.explanation import Explanation
 
 SECONDS = 3.0  # of processor time, after which no further trial begins
 
 
-def symptom_of(error: BaseException) -> tuple[str, str]:
-    """Return a value that is equal for tests that fail in the same way."""
-    return cause_of(error), kind_of(error) or without_numbers(message_of(error))
+def symptom_of(error: BaseException) -> str:
+    """Return a text that is equal for tests that fail in the same way."""
+    kind = error.broken[0].rule if isinstance(error, PaperBroken) else kind_of(error)
+    return f"{cause_of(error)}, {kind or without_numbers(message_of(error))}"
 
 
 def with_facts_of_similar(

@@ -28,9 +28,12 @@ from labwatch.state.recording import Part
 class TrialRecorder(Recorder):
     """`is_solution` tells from the path of a file whether to instrument it."""
 
-    def __init__(self, source: Source, is_solution: Callable[[str], bool], since: float, until: float | None) -> None:
+    def __init__(
+        self, source: Source, is_solution: Callable[[str], bool], since: float, until: float | None, only_changes: bool
+    ) -> None:
         super().__init__(source, since, until)
         self._is_solution = is_solution
+        self.only_changes = only_changes
         self._waits = WaitRecorder(self.recording, source, is_solution, self.owner_of)
 
     def begin(self, world: World) -> Journal:
@@ -51,18 +54,18 @@ class TrialRecorder(Recorder):
         if not self._is_solution(path):
             return None
         add_builtins(module, self.prepare(module, path))
-        return _with_hooks(path, Path(path).read_bytes(), watched)
+        return _with_hooks(path, Path(path).read_bytes(), watched, self.only_changes)
 
 
 @functools.lru_cache(maxsize=64)  # a mistake usually fails many tests
-def _with_hooks(path: str, text: bytes, watched: bool) -> CodeType:
+def _with_hooks(path: str, text: bytes, watched: bool, only_changes: bool) -> CodeType:
     """Compile a file for a recording. The race detector's hooks are added first, so that it sees no new accesses."""
     tree = parse(text, path)
     if watched:
         from labsim.race.instrument import instrument_tree
 
         instrument_tree(tree)
-    add_hooks(tree)
+    add_hooks(tree, only_changes=only_changes)
     return compile(tree, path, "exec", dont_inherit=True)
 
 

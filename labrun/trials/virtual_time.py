@@ -79,6 +79,7 @@ class Window(NamedTuple):
 
     since: float = 0.0
     until: float | None = None
+    only_changes: bool = False  # without conditions and waits, which only the facts about a mistake need
 
 
 @dataclass(eq=False)
@@ -167,7 +168,7 @@ class VirtualTrial(WorldTrial):
             report=lambda threads: self._examine_threads(threads, world.now()),
             trace=trace,
             compiler=rewriting_asserts(test.rewritten, self._recorder.compile if self._recorder else None),
-            on_waits=self._recorder.note_waits if self._recorder else None,
+            on_waits=self._recorder.note_waits if self._recorder and not self._recorder.only_changes else None,
         )
         world.scheduler.on_busy = self._note_busy_loop
 

@@ -31,7 +31,7 @@ class Task:
     called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
-    shrinks: bool = True  # if not, the next hunt shrinks the scenario that fails
+    recorded: dict[str, tuple[str, str]] | None = None  # only for --check: labrun.items.RECORDED of earlier jobs
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))
@@ -53,8 +53,11 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     text: str = ""  # the whole message of a failure
     warnings: tuple[str, ...] = ()  # that are not in the record
     scenarios: int = 0  # of a hunt
+    failures: int = 0  # among these
     coverage: dict[str, Tries] = {}  # of a hunt, by situation
     polling: Polling | None = None  # in an inspected trial
+    recorded: dict[str, tuple[str, str]] = {}  # as in Task
+    scenario: int = 0  # its number, if the record describes a single scenario of a hunt that goes on
 
     @property
     def key(self) -> Key:

@@ -15,7 +15,7 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import name_solution
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings, report_folder
-from labrun.items import RUNNER
+from labrun.items import RECORDED, REPORT_SCENARIO, RUNNER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
 from labrun.record import Record, message_of, to_line
@@ -84,9 +84,15 @@ class _Worker:
         s = get_settings(config)
         s.seeds = Seeds(s.seeds.first, only)
         if s.hunt:
-            s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round, shrinks=self._task.shrinks)
+            s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round)
+        self._recorded = config.stash[RECORDED] = dict(self._task.recorded or {})
+        if self._task.recorded is not None:
+            config.stash[REPORT_SCENARIO] = self._report_scenario
         if self._task.called:
             name_solution(config, self._task.called)
+
+    def _report_scenario(self, record: Record, text: str, number: int) -> None:
+        self._write(Outcome(record, text, recorded=self._recorded, scenario=number))
 
     def _write(self, ending: Outcome | Skip) -> None:
         with (self._folder / OUTCOMES).open("ab") as file:
@@ -127,7 +133,7 @@ class _Worker:
         if isinstance(self._ending, Skip):
             self._write(self._ending)
         elif self._ending and not self._has_report:
-            self._write(msgspec.structs.replace(self._ending, warnings=tuple(self._warnings)))
+            self._write(msgspec.structs.replace(self._ending, warnings=tuple(self._warnings), recorded=self._recorded))
 
     def _has_passed(self) -> bool:
         return isinstance(self._ending, Outcome) and self._ending.record.passed
@@ -155,6 +161,9 @@ class _Worker:
 
 def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     runner = item.stash.get(RUNNER, None)
+    polling = runner.polling if runner else None
     if hunt := getattr(runner, "hunt", None):
-        return Outcome(record, text, scenarios=hunt.scenarios, coverage=hunt.coverage)
-    return Outcome(record, text, polling=runner.polling if runner else None)
+        return Outcome(
+            record, text, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage, polling=polling
+        )
+    return Outcome(record, text, polling=polling)

@@ -65,6 +65,7 @@ class Finding:
     kind: str = ""  # a short name, such as "two votes"
     family: Family = DEFECT
     certainty: Certainty = "suspected"
+    has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
     explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
     variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first

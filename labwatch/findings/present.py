@@ -35,9 +35,9 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
         ranked[1:] = sorted(ranked[1:], key=lambda fact: not fact.has_code)  # a condition says why
         in_order = in_order_of_time(ranked)
         facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
-        fact_code = tuple(_quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
+        fact_code = tuple(quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
         line = next((finding.blamed or finding.quoted for finding in shown), None)
-        code = _quote(line, trial, str(line)) if line else ""
+        code = quote(line, trial, str(line)) if line else ""
         found = Explanation(tuple(facts), (), (), ranks, fact_code, code, mistake=_name_mistake(findings, trial))
     except Exception as e:
         found = Explanation((no_facts(e),))
@@ -50,7 +50,7 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     return replace(found, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
 
 
-def _quote(line: Line, trial: AnyTrial, place: str = "") -> str:
+def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
     """Return the code of a line behind its place, which by default is its number."""
     if not trial.evidence.source.has_file(line.file):  # an isolated server may name any file
         return ""

@@ -44,21 +44,30 @@ _RACE_DETECTORS_CALL = "_labsim_call"  # `_labsim_call(x, "append", e)` stands f
 N = TypeVar("N", bound=ast.stmt | ast.expr)
 
 
-def add_hooks(tree: ast.Module) -> None:
-    """Instrument a module. It then needs the hooks as builtins, with PREFIX."""
-    statements = (node for node in ast.walk(tree) if isinstance(node, ast.Module | ast.stmt))
-    for block in [block for statement in statements for block in blocks_of(statement)]:
-        block[:] = [each for statement in block for each in _reporting_run(statement)]
-    _Instrumenter().visit(tree)
+def add_hooks(tree: ast.Module, *, only_changes: bool = False) -> None:
+    """Instrument a module. It then needs the hooks as builtins, with PREFIX.
+
+    `only_changes` leaves out the hooks for statements, conditions and new objects.
+    """
+    if not only_changes:
+        statements = (node for node in ast.walk(tree) if isinstance(node, ast.Module | ast.stmt))
+        for block in [block for statement in statements for block in blocks_of(statement)]:
+            block[:] = [each for statement in block for each in _reporting_run(statement)]
+    _Instrumenter(only_changes).visit(tree)
     ast.fix_missing_locations(tree)
 
 
 class _Instrumenter(ast.NodeTransformer):
-    def __init__(self) -> None:
+    def __init__(self, only_changes: bool) -> None:
+        self._only_changes = only_changes
         self._in_function = False  # and at a place where Python allows `:=`
         self._class = ""  # the innermost one around the current node
         self._self = ""  # the variable with the object of the current method
         self._names = 0  # how many have been added
+
+    @property
+    def _reports_details(self) -> bool:
+        return self._in_function and bool(self._self) and not self._only_changes
 
     def _visit_inside(self, node: ast.AST, *, in_function: bool) -> None:
         outer, self._in_function = self._in_function, in_function
@@ -97,7 +106,7 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_If(self, node: ast.If | ast.While) -> ast.AST:
         is_endless = isinstance(node, ast.While) and isinstance(node.test, ast.Constant) and node.test.value
-        if not (self._in_function and self._self) or is_endless:
+        if not self._reports_details or is_endless:
             return self.generic_visit(node)
         operands = self._new_name()
         node.test = _with_new_list(operands, _reading(node.test, operands))
@@ -110,7 +119,7 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_Match(self, node: ast.Match) -> ast.AST:
         """Report the cases as the branches of an `if` (labwatch.source.match_statements)."""
-        if not (self._in_function and self._self):
+        if not self._reports_details:
             return self.generic_visit(node)
         operands = self._new_name()
         node.subject = _with_new_list(operands, _reading(node.subject, operands))
@@ -178,10 +187,10 @@ class _Instrumenter(ast.NodeTransformer):
         if not self._in_function:
             return self.generic_visit(node)
         called = name_of(node.func)
-        if called == "wait_for" and node.args and isinstance(node.args[0], ast.Lambda):
+        if called == "wait_for" and self._reports_details and node.args and isinstance(node.args[0], ast.Lambda):
             self._report_predicate(node.args[0])
         self.generic_visit(node)
-        if called.lstrip("_")[:1].isupper() and self._self:  # perhaps a class
+        if called.lstrip("_")[:1].isupper() and self._reports_details:  # perhaps a class
             return _at(_hook("built", _load(self._self), node), node)
         name = self._new_name()
         if isinstance(node.func, ast.Attribute) and called in CHANGING_METHODS and self._is_super(node.func.value):

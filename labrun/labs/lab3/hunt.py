@@ -42,6 +42,7 @@ class ServicePlan(RaftPlan):
     """How to hunt in a part of lab 3."""
 
     run_class = ServiceRun
+    inspects_every = 8  # the invariants are mostly about the Raft, and the clients make a recording long
 
     of_raft: RaftPlan  # the plan of the part that has the same kinds of messages
 

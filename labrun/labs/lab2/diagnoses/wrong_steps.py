@@ -20,7 +20,7 @@ from labwatch.findings.state_index import MAX_STEP, StateIndex
 def every_wrong_step(trial: TrialIndex) -> Iterator[Finding]:
     """The first wrong step of each kind and line, even if it has done no harm. A proved one displaces a warning."""
     first: dict[object, WrongStep] = {}
-    for wrong in sorted(_wrong_steps(trial), key=lambda wrong: wrong.certainty != "proved"):
+    for wrong in sorted(_wrong_steps(trial), key=lambda wrong: (wrong.certainty != "proved", not wrong.has_effect)):
         first.setdefault((wrong.kind, *wrong.stack[:1]), wrong)
     if trial.state is not None:
         yield from (_finding(wrong, trial, trial.state) for wrong in first.values())
@@ -58,6 +58,7 @@ def _finding(wrong: WrongStep, trial: TrialIndex, state: StateIndex[RaftCall]) -
         wrong.question,
         kind=wrong.kind,
         certainty=wrong.certainty,
+        has_effect=wrong.has_effect,
         blamed=stack[0] if stack else None,
         places=[*stack[:2], *wrong.places, *readers],
         facts=list(_facts(wrong, state)),
@@ -65,7 +66,9 @@ def _finding(wrong: WrongStep, trial: TrialIndex, state: StateIndex[RaftCall]) -
 
 
 def _facts(wrong: WrongStep, state: StateIndex[RaftCall]) -> Iterator[Fact]:
-    if wrong.change:
+    if wrong.change and wrong.shows_condition:
+        yield from state.with_reason(wrong.change, wrong.change.time)
+    elif wrong.change:
         yield state.fact(wrong.change)
     elif wrong.decision:
         yield state.decided(wrong.decision)

@@ -4,6 +4,7 @@
     plan          random scenarios, and variants of an interesting one
     patterns      sequences of steps for situations that random steps rarely bring about
     boundaries    patterns for each position next to a snapshot's index
+    extensions    longer and further faults for any scenario
     phrases       short forms of steps, for both kinds of patterns
     scenario      how steps become lines of a lab test
     duties        which servers must show after a scenario that they can still lead

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, ClassVar
@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Pattern, Plan, ScenarioTrial
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.labs.lab2.hunt.extensions import EXTENSIONS
 from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
 from labrun.labs.lab2.hunt.scenario import ScenarioRun
 from labrun.labs.lab2.hunt.trial import RaftScenarioTrial
@@ -80,8 +81,13 @@ class RaftPlan(Plan):
         return Scenario(self.part, rng.choice(pattern.servers), tuple(self._steps_of(rng, pattern)))
 
     def _steps_of(self, rng: Random, pattern: Pattern) -> Iterator[Step]:
-        """Draw the steps of a pattern. Steps that the part does not have are replaced by pauses."""
-        for step in (Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("cast"), *pattern.steps(rng)):
+        return self._possible(
+            [Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("cast"), *pattern.steps(rng)]
+        )
+
+    def _possible(self, steps: Iterable[Step]) -> Iterator[Step]:
+        """Replace the steps that the part does not have by pauses."""
+        for step in steps:
             if _NEEDS.get(step.kind, step.kind) in self.kinds:
                 yield step
             else:
@@ -101,6 +107,9 @@ class RaftPlan(Plan):
             else:
                 del steps[place]
         return replace(scenario, steps=tuple(steps[:MAX_STEPS]))
+
+    def extend(self, rng: Random, scenario: Scenario) -> Scenario:
+        return replace(scenario, steps=tuple(self._possible(rng.choice(EXTENSIONS)(rng, scenario.steps))))
 
     def simpler(self, step: Step) -> Iterator[Step]:
         if step.kind in ("burst_everywhere", "trickle"):

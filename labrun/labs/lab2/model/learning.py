@@ -7,7 +7,7 @@ constant offset, or a special value for "no entry". The entries that Start has m
 
 **Successful replies.** A further field is redundant if one explanation, such as "always -1" or "the request's last
 index", fits all successes. Any other number may say how much is saved. The applied entries show how it counts, because
-a leader commits no more than a reply has said.
+a leader commits no more than a reply has said. A reply to a heartbeat may leave such fields empty.
 
 The learner reads only values as they were sent, so its result does not depend on the conventions of its vocabulary.
 """
@@ -216,7 +216,7 @@ class LearningCluster(Cluster):
         if call.kind == "append" and reply.success is not False:
             if indices.empty["prevlogindex"]:
                 indices.see_acceptance(call)
-            if reply.success and reply.own:
+            if reply.success and reply.own and (call.entries or call.method.reply.set_in(reply.own)):
                 self._successes.see(call)
         return call
 

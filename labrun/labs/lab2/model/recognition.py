@@ -192,12 +192,28 @@ class _Votes(_Method):
         )
 
     def _is_vote(self, column: Column) -> bool:
-        """A server has become leader with True from a majority, and False from too few to be the votes.
+        """The only boolean field is the answer if a server's first answer is True. Otherwise the elections must tell.
 
-        If another unknown field varies, True may mean "has voted", and that field for whom.
+        If another unknown field names the candidate, True may mean "has voted", and that field for whom.
         """
-        if not all(other is column or _is_constant(other) for other in self.replies.unknown().values()):
-            return False
+        others = [other for other in self.replies.unknown().values() if other is not column]
+        candidates = [self.senders[i] - self.facts.servers.start for i in self.answered]
+        early = (n for n, i in enumerate(self.answered) if self.args["term"][i] == self.args["term"][0])  # no log yet
+        first = next((n for n in early if self._is_first_request(self.calls[self.answered[n]])), None)
+        if first is not None and column[first] and not any(type(other[first]) is bool for other in others):
+            rivals = (other for other in others if other[first] == candidates[first] and not _is_constant(other))
+            return not any(rivals)
+        return all(map(_is_constant, others)) and self._has_elected(column)
+
+    def _is_first_request(self, call: Call) -> bool:
+        """Whether a voter got a request before any other, and before its own first election. It must grant it."""
+        voter, ended = call.sent.to, call.handled or math.inf
+        own = (other.sent.time - MAX_SEND_TIME for other in self.calls if other.sent.server == voter)
+        rivals = (c.began.time for c in self.calls if c.began and c.sent.to == voter and c is not call)
+        return not any(time <= ended for time in itertools.chain(own, rivals))
+
+    def _has_elected(self, column: Column) -> bool:
+        """A server has become leader with True from a majority, and False from too few to be the votes."""
         answers: dict[tuple[int, int, bool], set[int]] = defaultdict(set)
         for call, term, value in self.exchanges(column):
             if call.sent.to != call.sent.server:

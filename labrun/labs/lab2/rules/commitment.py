@@ -57,7 +57,7 @@ class Commitment:
             self.trusts_successes = False  # the field may limit what a success acknowledges
             self._findings.skip_logs(
                 f"saving before a reply, and votes for older logs, because the meaning of {reply.unexplained} in "
-                "successful replies is unknown; set it only in refusals"
+                "successful replies is unknown; --inspect and --check look at the saved logs instead"
             )
         if not call.args.entries or self.trusts_successes is False or self._cluster.calls_other_methods:
             return False  # a handler may answer a heartbeat without checking the log

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
-from labrun.labs.lab2.steps import entries, match_index, newer_terms, restarts, storage, terms
+from labrun.labs.lab2.steps import commit_index, entries, match_index, newer_terms, restarts, storage, terms
 from labrun.labs.lab2.steps.confirmation import readings
 from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
@@ -35,6 +35,7 @@ INVARIANTS: list[Invariant] = [
     newer_terms.term_of_reply_is_adopted,
     match_index.match_is_acknowledged,
     entries.index_keeps_its_entry,
+    commit_index.commit_has_a_reason,
 ]
 """If one step breaks several invariants, the first of them describes it."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrpc.harness.wording import counted
+from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import Instance, Log
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch.findings.track import Edit
@@ -20,6 +21,8 @@ def index_keeps_its_entry(server: Instance) -> Iterator[WrongStep]:
             return  # the indices of this log are wrong from now on
         if lost := _lost(server, edit, edit.before, edit.after):
             yield lost
+        if kept := _kept_conflict(server, edit, edit.before, edit.after):
+            yield kept
 
 
 def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
@@ -58,7 +61,7 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
     index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has(i, old))
     change = _removal(edit)
     for term in server.terms_at(edit.changes[0]):
-        leader, of_leader = _leader(server, term, edit.changes[0])
+        leader, of_leader = leader_with_log(server, term, edit.changes[0])
         if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
             return None
     whose = f"which its leader, {leader}, has"
@@ -77,7 +80,39 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
     )
 
 
-def _leader(server: Instance, own: int, change: Change) -> tuple[Instance | None, Log | None]:
+def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+    """Figure 13, rules 6 and 7: the entries after a snapshot stay only if the log has the snapshot's last entry."""
+    for call in server.requests_in(edit.step) if new.first > old.first else ():
+        index, term = call.args.lastincludedindex, call.args.lastincludedterm
+        if not (index and term and old.first < index <= old.last and index <= new.first <= index + 1):
+            continue
+        if index == old.last and not _refuses_later(server, call):  # the item may only stand for the snapshot
+            continue
+        conflicts = old.term(index) != term and (index, term) in {(e.index, e.term) for e in server.history.accepted}
+        if conflicts and (server.completed(server.log, edit.change) or new).term(old.last) == old.term(old.last):
+            return WrongStep(
+                "keeps a conflict",
+                f"at {edit.change.time:.3f} s {server} installed a snapshot that ends with entry {index} of term "
+                f"{term}, and kept its log from its own entry {index} of term {old.term(index)!r} on (Figure 13)",
+                "does it discard its whole log if the terms differ?",
+                event=server.event_before(edit.changes[0]),
+                change=edit.changes[0],
+                shows_condition=True,
+            )
+    return None
+
+
+def _refuses_later(server: Instance, snapshot: RaftCall) -> bool:
+    """Whether a server refuses the entries that follow a snapshot which it has installed."""
+    wanted = snapshot.term, snapshot.args.lastincludedindex, snapshot.args.lastincludedterm
+    later = (call for call, began, _ in server.handled if snapshot.ended and began.number > snapshot.ended.number)
+    answers = [
+        call.reply.success for call in later if (call.reply.term, call.previous, call.args.prevlogterm) == wanted
+    ]
+    return answers[-2:] == [False, False]
+
+
+def leader_with_log(server: Instance, own: int, change: Change) -> tuple[Instance | None, Log | None]:
     """The only leader of the server's term or of the newest one before, and its last log in that term so far."""
     terms = [
         (term, other)

@@ -131,6 +131,12 @@ class Instance:
         return found
 
     @functools.cached_property
+    def received(self) -> list[RaftCall]:
+        """The different requests that have reached any incarnation of its server, each at its first arrival."""
+        arrivals = {c.began.number: c for c in self.history.calls.values() if c.began and c.sent.to == self.me}
+        return list({arrivals[n].sent.request.args: arrivals[n] for n in sorted(arrivals, reverse=True)}.values())
+
+    @functools.cached_property
     def grants(self) -> list[Exchange]:
         return [exchange for exchange in self.handled if exchange.call.asks_for_vote and exchange.is_accepted]
 

@@ -80,7 +80,9 @@ def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
         last = numbering.last(log, offset)
         return None if last is None else Log(last + shift, _items(log) or (), term_part)
 
-    return [Track(state, instance.owner, [field, numbering.offset], combine, until) for instance in instances]
+    tracks = {each: Track(state, each.owner, [field, numbering.offset], combine, until) for each in instances}
+    empty = (track.first for each, track in tracks.items() if each.owner.incarnation == 1 and not state.recording.since)
+    return [] if any(log and log.last > 0 for log in empty) else list(tracks.values())
 
 
 def _items(log: Value) -> Sequence[Value] | None:
@@ -110,18 +112,34 @@ def _first_snapshot(instance: Instance) -> float:
 
 
 def _numbering_of_trimmed_logs(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Numbering | None:
-    """Choose among the numberings that fit all requests.
+    """Choose among the numberings that fit all requests, and move the fewest entries to other indices.
 
     If no trimmed log has grown, the trimming itself decides. If that fits none and the trial has failed, it is the
     trimming that is wrong, and the offset is the field that follows the snapshots.
     """
     fitting = [each for each in _numberings(lists, growths) if len(s := _shifts(each, growths)) == 1 and None not in s]
+    moves = {each: sum(_moves(each, *of) for of in lists.items()) for each in fitting}
+    fitting = [each for each in fitting if moves[each] == min(moves.values())]
     if len({growth.call.last - len(_items(growth.log) or ()) for growth in growths}) > 1:
         return next(iter(fitting), None)
     first = growths[0].instance
     by_base = Numbering(offset=first.variables["base"])
     last_resort = by_base if by_base.offset and by_base in fitting and first.state.failure else None
-    return next((each for each in fitting if all(_keeps_end(each, *of) for of in lists.items())), last_resort)
+    sound = (each for each in fitting if not moves[each] and all(_keeps_end(each, *of) for of in lists.items()))
+    return next(sound, last_resort)
+
+
+def _moves(numbering: Numbering, instance: Instance, log: Track[Any]) -> int:
+    """Count the steps after which a log still has its last entry, but at another index."""
+    offset, count = Track[Any](instance.state, instance.owner, [numbering.offset]), 0
+    for step in {edit.step for edit in (*log.edits, *offset.edits)}:
+        first, last = step.changes[0], step.changes[-1]
+        before, after = log.before(first), log.after(last)
+        old, new = _items(before) or (), _items(after) or ()
+        growth = (numbering.last(after, offset.after(last)) or 0) - (numbering.last(before, offset.before(first)) or 0)
+        if len(old) > 1 and not (0 <= growth < len(new) and new[-1 - growth] == old[-1]):
+            count += old[-1] in new
+    return count
 
 
 def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> bool:
@@ -135,8 +153,9 @@ def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> boo
 
 
 def _numberings(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Iterator[Numbering]:
-    """The candidates. An offset is a number that usually changes together with the log."""
-    yield Numbering()
+    """The candidates. An offset is a number that changes together with the log; a dict needs none."""
+    if isinstance(growths[0].log, dict):
+        yield Numbering()
     scores: Counter[Variable] = Counter()
     for instance, log in lists.items():
         editing = {instance.state.step_of[change] for change in log.changes}

@@ -38,7 +38,7 @@ def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
 
 def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterator[WrongStep]:
     index = by_key(server.match.at(sent)).get(peer)
-    if type(index) is not int or index <= _known(server, peer, term, sent):
+    if type(index) is not int or index <= may_know_of(server, peer, term, sent):
         return
     earlier = (edit for edit in reversed(server.match.edits) if edit.change.origin.event < sent.number)
     edit = next((edit for edit in earlier if by_key(edit.before).get(peer) != index), None)
@@ -74,9 +74,10 @@ def _has_reset(server: Instance) -> bool:
 
 
 def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:
-    change = next(c for c in edit.changes if by_key(server.match.after(c)).get(peer) == by_key(edit.after)[peer])
-    index, event = by_key(edit.after)[peer], server.event_before(change)
-    known = _known(server, peer, term, event)
+    index = by_key(edit.after)[peer]  # without a lock, a step may begin in an earlier term, so its last change counts
+    change = next(c for c in reversed(edit.changes) if by_key(server.match.before(c)).get(peer) != index)
+    event = server.event_before(change)
+    known = may_know_of(server, peer, term, event)
     if type(index) is not int or index <= known:
         return
     call, is_committed = edit.step.answered, index <= _committed(server, event)
@@ -111,7 +112,7 @@ def _replies(server: Instance, peer: int, term: int, event: j.Event) -> Iterator
     return (call for call in calls if call.delivered and call.delivered.number <= event.number)
 
 
-def _known(server: Instance, peer: int, term: int, event: j.Event) -> float:
+def may_know_of(server: Instance, peer: int, term: int, event: j.Event) -> float:
     """The highest index that a leader may know a peer to have. A field that the paper lacks may tell any index."""
     indices: list[float] = [0, *acknowledged_by(server, peer, term, event)]
     for call in _replies(server, peer, term, event):

@@ -57,13 +57,13 @@ def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Wron
 
 
 def _other_command(server: Instance, one: Log, other: Log) -> int | None:
-    """The first index at which two logs have different numbers or strings as commands."""
+    """The first index at which two logs have the same term, but different numbers or strings as commands."""
     names = next((fields.entry for fields in server.history.classes.values() if fields.entry), None)
     key = names.keys.get("command") if names else None
     part = key if isinstance(key, str) else Key(key)
     for index in range(max(one.first, other.first) + 1, min(one.last, other.last) + 1):
         a, b = (parts_of(log.items[index - log.first]).get(part) for log in (one, other))
-        if type(a) is type(b) and type(a) in (int, str) and a != b:
+        if type(a) is type(b) and type(a) in (int, str) and a != b and one.term(index) == other.term(index):
             return index
     return None
 

@@ -46,11 +46,16 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
 
 
 def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
-    """A follower saves entries before it acknowledges them, and a leader before it counts its own copy."""
+    """A follower saves entries before it acknowledges them, and a leader before it counts its own copy.
+
+    If a reply has fields of unknown meaning, only a commit shows that the leader took it for an acknowledgement.
+    """
     uses: list[tuple[j.Event, int, str]] = []
     if not server.history.has_unexplained_successes:
         accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
         uses += [(ended, call.acknowledged, "acknowledged") for call, _, ended in accepted if call.entries]
+    else:
+        uses += [(event, index, "was counted for the commit of") for event, index in _unsafe_commits(server)]
     for edit in server.commit.edits:
         event, term = _event_after(edit.change), server.terms_at(edit.change)[-1]
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
@@ -63,6 +68,23 @@ def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
         change = _adding(server, index, log, event)
         if change and not _is_saved_ahead(server, change, lambda each: each.log):
             yield _unsaved("entry not saved", server, f"{act} entry {index}", event, change)
+
+
+def _unsafe_commits(server: Instance) -> Iterator[tuple[j.Event, int]]:
+    """The commits of entries that this follower has accepted, and that too few followers have saved."""
+    for leader in (other for other in server.others if other.me != server.me):
+        for edit in leader.commit.edits:
+            event, index, log = _event_after(edit.change), edit.after, leader.log.after(edit.change)
+            accepted = acknowledged_by(leader, server.me, leader.term.after(edit.change), event)
+            if index and log and event.time < server.end and max(accepted, default=0) >= index:
+                savers = {each.me for each in server.others if _may_have_saved(each, index, log, event)}
+                if len({leader.me, *savers}) <= server.history.n // 2:
+                    yield event, index
+
+
+def _may_have_saved(server: Instance, index: int, log: Log, event: j.Event) -> bool:
+    saved = _saved(server, server.log, event)
+    return saved is None or saved.has(index, log)
 
 
 def term_is_saved(server: Instance) -> Iterator[WrongStep]:
@@ -112,8 +134,9 @@ def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
 
 
 def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
-    """The last change before an event that gave the log an entry."""
-    earlier = (change for change in reversed(server.log.changes) if change.origin.event < event.number)
+    """The last change before an event that gave the log an entry. Within a step, the indices may be in disorder."""
+    edits = (edit for edit in reversed(server.log.edits) if not (edit.before and edit.before.has(index, log)))
+    earlier = (change for edit in edits for change in reversed(edit.changes) if change.origin.event < event.number)
     return next((c for c in earlier if not ((before := server.log.before(c)) and before.has(index, log))), None)
 
 

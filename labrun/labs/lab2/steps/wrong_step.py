@@ -22,6 +22,7 @@ class WrongStep:
     _: KW_ONLY
     event: j.Event  # the last one before the step, or the one that shows that the step was wrong
     change: Change | None = None  # to blame
+    shows_condition: bool = False  # whether the condition that has allowed the change is the likely mistake
     decision: Decision | None = None  # to blame, if nothing has changed
     line: Line | None = None  # to blame, if there is neither
     context: Sequence[Change | j.Saved | Fact | None] = ()  # worth showing with the step

@@ -10,8 +10,9 @@ from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.phrases import beats
 from labrun.labs.lab3.hunt import PLANS as SERVICE_PLANS
 from labrun.labs.lab3.hunt import ServicePlan, ServiceRun
+from labrun.labs.lab4.hunt.extensions import CHANGES
 from labrun.labs.lab4.hunt.patterns import PATTERNS
-from labrun.labs.lab4.hunt.plan import CHANGES, FAULTS, ShardPlan
+from labrun.labs.lab4.hunt.plan import FAULTS, ShardPlan
 
 
 class ControllerRun(ServiceRun):

@@ -11,6 +11,7 @@ from labrun.hunt.plan import Outcome, Pattern, ScenarioTrial
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab3.hunt import ServicePlan
+from labrun.labs.lab4.hunt.extensions import CHANGES, EXTENSIONS
 from labrun.labs.lab4.hunt.patterns import ELECTION, LIMITS, first_steps
 from labrun.labs.lab4.hunt.scenario import CLIENTS, CONTROLLER, EVERY_GROUP, GROUPS, LEADER_ONLY, ShardRun, config_of
 from labrun.trials.trial_run import LabTest
@@ -23,7 +24,6 @@ SERVERS = 3  # in each group
 MIN_STEPS, MAX_STEPS = 4, 14  # of a random scenario
 PAUSES = (*(Step("wait", pause=ms) for ms in (0, 0, 0, 10, 30, 100, 100, 250, 500)), ELECTION)
 
-CHANGES = ("join", "leave", "move")
 FAULTS = (
     *("crash", "crash_one", "start", "restart", "restart_leader", "cut_leader", "heal", "lossy", "calm"),
     *("hold_requests", "hold_replies", "until_held", "stop_holding", "release", "lose", "quiet", "clients"),
@@ -56,6 +56,9 @@ class ShardPlan(ServicePlan):
 
     def _steps_of(self, rng: Random, pattern: Pattern) -> Iterator[Step]:
         return pattern.steps(rng)
+
+    def extend(self, rng: Random, scenario: Scenario) -> Scenario:
+        return replace(scenario, steps=tuple(rng.choice(EXTENSIONS)(rng, scenario.steps)))
 
     def simpler(self, step: Step) -> Iterator[Step]:
         """Yield the step for each one of its parties."""

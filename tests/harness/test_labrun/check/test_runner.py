@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -26,12 +26,11 @@ from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome, Skip
 
 EXTENDED = frozenset({"applies again", "constant election timeout"})
-SHORT = frozenset({"TestY2A", "TestX2B", "TestY2B", "TestX2C"})
 PARTS = [
-    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=w, inspected=SHORT)
+    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=w)
     for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
 ]
-VIRTUAL = (TESTS, STEPS, HUNT, RACE, ISOLATED)
+VIRTUAL = (TESTS, HUNT, RACE, ISOLATED)
 HUNT_ROUND = 6  # s in which a hunt tries each situation
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
 POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
@@ -56,6 +55,8 @@ class Machine:
     policy: Policy | None = None
     can_isolate: bool = True
     details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
+    scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
+    parts: Sequence[Part] = tuple(PARTS)
     ctrl_c_at: float = float("inf")
     meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
     interruptions: Interruptions = field(default_factory=Interruptions)
@@ -79,10 +80,20 @@ class Machine:
         self.most_open = max(self.most_open, sum(process.job.check.name != "real" for process in self.open))
         return self.open[-1]
 
-    def check(self, seconds: float = 120) -> Screen:
-        checks = checks_for(PARTS, self.policy, can_isolate=self.can_isolate)
+    def check(self, seconds: float = 120, **options: Any) -> Screen:
+        checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate)
         graded = graded_tests(self.policy) if self.policy else ()
-        runner = Runner(PARTS, checks, self.results, graded, 2, self.start, lambda *progress: None, self.interruptions)
+        runner = Runner(
+            self.parts,
+            checks,
+            self.results,
+            graded,
+            2,
+            self.start,
+            lambda *progress: None,
+            self.interruptions,
+            **options,
+        )
         self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner_module, "time", self)
@@ -107,6 +118,9 @@ class FakeProcess:
             else:
                 of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt else job.seconds
                 record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
+                if job.check == HUNT:
+                    for number, found in enumerate(filter(None, [fields, *machine.scenarios(job)]), 1):
+                        self.outcomes.append((self.end + 0.5, Outcome(record_of(*key, **found), scenario=number)))
                 self.end += record.elapsed
                 outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
                 self.outcomes.append((self.end, outcome))
@@ -121,7 +135,8 @@ class FakeProcess:
         due = [outcome for at, outcome in self.outcomes if at <= self.machine.now]
         del self.outcomes[: len(due)]
         for outcome in due:
-            self.waiting.remove(outcome.key)
+            if not getattr(outcome, "scenario", 0):
+                self.waiting.remove(outcome.key)
         return due
 
     def early_end(self) -> EarlyEnd:
@@ -137,7 +152,7 @@ def fails(where: str, what: str, **fields: Any) -> Verdict:
 
 
 def text_of(screen: Screen) -> str:
-    return "\n".join(screen.lines(80, 21))
+    return "\n".join(screen.lines(80))
 
 
 # --- time ---
@@ -253,14 +268,14 @@ def test_each_part_gets_real_threads_at_once_and_further_tests_one_at_a_time() -
 
 
 def test_failure_on_real_threads_is_a_finding_without_a_policy() -> None:
-    assert "first finding: TestX2B on real threads" in text_of(Machine(fails("real", "TestX2B")).check())
+    assert "1. 2B, failure in TestX2B on real threads" in text_of(Machine(fails("real", "TestX2B")).check())
 
 
 @pytest.mark.parametrize("trouble", [{"cause": "load"}, {"elapsed": 1e6}], ids=["busy", "endless"])
 def test_part_without_a_verdict_on_real_threads_is_not_done(trouble: dict[str, Any]) -> None:
     screen = Machine(lambda check, test, seed: trouble if check == "real" and "2B" in test else {}).check()
-    assert screen.finding is None
-    assert "did not fit into the time: 2B real\nNothing failed so far" in text_of(screen)
+    assert not screen.is_wrong
+    assert "did not fit into the time: 2B real\n\nNothing failed so far" in text_of(screen)
 
 
 def test_failure_on_real_threads_costs_no_points_if_the_grader_uses_virtual_time() -> None:
@@ -304,7 +319,7 @@ def test_ended_server_process_is_a_finding_only_if_it_ends_again(times: int, is_
     endings = [{"cause": "exit"}] * times
     unlucky = ("isolated", "TestX2A", 1)
     screen = Machine(lambda *trial: endings.pop() if endings and trial == unlucky else {}).check()
-    assert (endings, screen.finding is not None) == ([], is_finding)
+    assert (endings, screen.is_wrong) == ([], is_finding)
 
 
 def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -> None:
@@ -326,46 +341,59 @@ def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -
 
 def test_part_that_is_not_written_shows_its_first_test_and_lets_the_earlier_parts_finish() -> None:
     machine = Machine(lambda check, test, seed: {} if "2A" in test else {"cause": "lab"})
-    lines = machine.check().lines(80, 21)
+    lines = machine.check().lines(80)
     assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "not run"]
-    assert lines[-1] == "pytest TestX2B 1"
+    assert [line for line in lines if line.startswith("pytest Test")] == ["pytest TestX2B 1"]
     assert machine.now < 45
     assert machine.open == []
+
+
+def test_single_failure_of_the_first_test_does_not_end_the_part() -> None:
+    screen = Machine(lambda *trial: {"cause": "lab"} if trial == ("tests", "TestX2A", 1) else {}).check()
+    assert text_of(screen).count("nothing found") == 2
 
 
 @pytest.mark.parametrize(("check", "test"), [("tests", "TestY2B"), ("race", "TestY2B"), ("hunt", "TestHunt2B")])
-def test_failure_ends_the_check(check: str, test: str) -> None:
+def test_check_goes_on_after_a_failure_but_not_for_all_of_its_time(check: str, test: str) -> None:
     machine = Machine(fails(check, test))
-    lines = machine.check().lines(80, 21)
-    assert [line.endswith("FAILED") for line in lines[1:4]] == [False, True, False]
-    assert lines[-1].startswith(f"pytest {test} ")
-    assert machine.now < 45
-    assert machine.open == []
+    lines = machine.check(3000).lines(80)
+    assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "nothing found"]
+    assert lines[-2] == "Not done: 1 failure. After your changes, run:"
+    assert machine.now < 300
 
 
-def test_earlier_test_is_the_finding_even_if_a_later_one_fails_sooner() -> None:
-    times = {"TestX2A": {"cause": "lab", "elapsed": 5}, "TestZ2A": {"cause": "lab"}}
-    finding = Machine(lambda check, test, seed: times.get(test, {})).check().finding
-    assert finding is not None
-    assert finding.record.test == "TestX2A"
+def test_default_check_lasts_while_it_finds_new_mistakes() -> None:
+    def new_each_time(job: Job) -> list[dict[str, Any]]:
+        return [{"findings": (replace(VOTE, place=f"my.py:{job.first_seed}"),)}]
+
+    correct, broken = Machine(parts=PARTS[:1]), Machine(parts=PARTS[:1], scenarios=new_each_time)
+    assert "Done" in text_of(correct.check(uses_all_time=False))
+    broken.check(uses_all_time=False)
+    assert correct.now < 40 < 110 < broken.now
 
 
-def test_failure_of_a_hunt_does_not_wait_for_long_tests() -> None:
-    machine = Machine(lambda *trial: {"elapsed": 50} if "TestZ2A" in trial else fails("hunt", "TestHunt2A")(*trial))
-    assert "first finding: a scenario of the hunt in 2A" in text_of(machine.check())
-    assert machine.results.trials(TESTS, "TestZ2A") == 0
+def test_some_tests_of_a_part_are_inspected_and_never_done() -> None:
+    machine = Machine(parts=[replace(PARTS[1], is_whole=False)])
+    assert text_of(machine.check(20)).endswith("Next, check all tests:\npytest -m 2B --raft my.py --check")
+    assert ("steps", "TestX2B", 1) in machine.trials()
+
+
+def test_check_begins_with_the_failures_of_the_last_run() -> None:
+    machine = Machine()
+    machine.check(5, last_failures=[Key("TestZ2C", 77), Key("TestNotSelected", 1)])
+    assert machine.trials()[0] == ("tests", "TestZ2C", 77)
 
 
 def test_busy_machine_is_no_finding() -> None:
     machine = Machine(fails("real", "TestX2A", cause="load"), policy=replace(POLICY, mode="real"))
     screen = machine.check()
-    assert screen.finding is None
+    assert not screen.is_wrong
     assert "the machine was too busy to judge" in text_of(screen)
 
 
 def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
     machine = Machine(fails("real", "TestX2C"), policy=replace(POLICY, mode="real"))
-    lines = machine.check().lines(80, 21)
+    lines = machine.check().lines(80)
     assert [line.endswith("FAILED") for line in lines[1:4]] == [False, False, True]
     assert "estimate: 80 of 90 points, from the trials that have run" in lines
     assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestX2B", 1))
@@ -374,8 +402,8 @@ def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
 def test_warnings_and_unchecked_rules_are_shown_once() -> None:
     found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("not checked: votes",)}  # noqa: E731
     screen = Machine(found).check(20)
-    assert screen.finding is None
-    assert (text_of(screen).count("warning: server 1 is odd"), text_of(screen).count("(see above): votes")) == (1, 1)
+    assert not screen.is_wrong
+    assert (text_of(screen).count("server 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
     assert "server 2" not in text_of(screen)
 
 
@@ -388,8 +416,8 @@ def test_machine_without_isolation_says_so() -> None:
 def test_long_finding_fits_on_one_screen() -> None:
     facts = tuple(f"a fact {n}" for n in range(6))
     long = {"message": "word " * 200, "facts": facts, "causes": ("cause " * 50,), "unchecked": ("u " * 99,)}
-    lines = Machine(fails("", "TestX2B", **long), policy=POLICY).check().lines(80, 21)
-    assert len(lines) <= 21
+    lines = text_of(Machine(fails("", "TestX2B", **long), policy=POLICY).check()).split("\n\n")[1].splitlines()
+    assert len(lines) <= 20
     assert max(map(len, lines)) <= 80
     assert "a fact 0" in lines
     assert " ".join(lines).split().count("cause") == 50
@@ -401,16 +429,13 @@ LEAKS = {
 }
 
 
-def test_leaks_share_one_row_after_the_other_warnings() -> None:
-    *_, election, leaks, verdict, _ = Machine(lambda *_: LEAKS).check().lines(80, 21)
-    assert election == "warning: an election"
-    assert leaks.startswith("3 leaks, such as: a thread still runs in a.")
-    assert verdict.startswith("Nothing failed, but there is a warning")
-
-
-def test_warnings_beside_a_failure_share_one_row() -> None:
-    lines = Machine(lambda check, *_: {"cause": "lab"} if check == "race" else LEAKS).check().lines(80, 21)
-    assert [line for line in lines if "warning" in line or "thread" in line] == ["4 warnings, such as: an election"]
+@pytest.mark.parametrize(
+    ("failure", "verdict"), [({}, "Nothing failed, but the list has"), ({"cause": "lab"}, "Not done: 1 failure and")]
+)
+def test_each_warning_has_an_entry(failure: dict[str, Any], verdict: str) -> None:
+    text = text_of(Machine(lambda check, *_: failure if check == "race" else LEAKS).check(30))
+    assert f"{verdict} 4 warnings." in text
+    assert all(text.count(warning) == 1 for warning in ("in a.", "in b.", "in c.", "an election"))
 
 
 # --- the limits of a verdict ---
@@ -424,17 +449,11 @@ def coverage_of(job: Job) -> dict[str, Any]:
     return {"coverage": tries} if job.check == HUNT and job.part.name == "2A" else {}
 
 
-@pytest.mark.parametrize("failure", [{}, {"cause": "lab", "message": "word " * 400}], ids=["pass", "failure"])
-def test_unchecked_rules_and_unreached_situations_get_one_line_each(failure: dict[str, Any]) -> None:
-    machine = Machine(lambda *trial: failure if trial[:2] == ("race", "TestZ2C") else {"unchecked": UNCHECKED} | LEAKS)
-    machine.details = coverage_of
-    screen = machine.check()
-    lines = screen.lines(80, 21)
-    assert len(lines) <= 21
-    assert "not checked (see above): votes; logs" in lines
-    assert "1 situation never reached, 1 not tried (see above): rare" in lines
+def test_unchecked_rules_and_unreached_situations_get_one_line_each() -> None:
+    machine = Machine(lambda *trial: {"unchecked": UNCHECKED}, details=coverage_of)
+    lines = machine.check().lines(80)
     tries = 3 * sum(bool(coverage_of(job)) for job in machine.jobs)
-    assert screen.limit_lines(80) == [*UNCHECKED, f"never reached in {tries} scenarios of 2A: rare"]
+    assert lines[4:7] == [*UNCHECKED, f"never reached in {tries} scenarios of 2A: rare"]
 
 
 def test_limits_and_polling_are_kept_for_the_next_check() -> None:
@@ -442,81 +461,65 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
     first.check()
     text = text_of(Machine(results=reloaded(first.results, "version")).check())
-    assert "never reached, 1 not tried (see above): rare\nthree times\nDone" in text
+    assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in text
 
 
-# --- wrong steps ---
+# --- the list ---
 
-VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",))
+VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), "my.py:10 | vote = 1")
 OTHER_VOTE = replace(VOTE, place="my.py:20")
-WAIT = WordedFinding("lost wake-up", "warning", "my.py:30", "it waits")
+WAIT = WordedFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
+TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake": "two votes at my.py:5"}
 
 
-def shows(**findings: tuple[WordedFinding, ...]) -> Verdict:
-    """Let --inspect find something in the tests with these names."""
-    return lambda check, test, seed: {"findings": findings.get(test, ())} if check == "steps" else {}
+def listed(scenarios: dict[str, list[dict[str, Any]]]) -> list[tuple[str, str, str]]:
+    screen = Machine(scenarios=lambda job: scenarios.get(job.part.name, [])).check(40)
+    return [(finding.part, finding.level, finding.place) for finding in screen.mistakes]
 
 
-def test_each_wrong_step_is_listed_once_and_costs_no_points() -> None:
-    machine = Machine(shows(TestY2A=(WAIT, VOTE), TestX2B=(VOTE,), TestX2C=(OTHER_VOTE, VOTE)), policy=POLICY)
-    screen = machine.check()
-    assert screen.inspection_lines(80) == [
-        *("wrong step at my.py:10: it voted twice", "  a fact", "  repeat with: pytest TestY2A 1"),
-        *("wrong step at my.py:20: it voted twice", "  a fact", "  repeat with: pytest TestX2C 1"),
-        *("warning at my.py:30: it waits", "  repeat with: pytest TestY2A 1"),
+def test_each_line_is_listed_once_in_its_earliest_part() -> None:
+    found = {"2A": (WAIT,), "2B": (VOTE, WAIT), "2C": (OTHER_VOTE, replace(VOTE, kind="another kind"))}
+    assert listed({part: [{"findings": findings}] for part, findings in found.items()}) == [
+        ("2A", "warning", "my.py:30"),
+        ("2B", "wrong step", "my.py:10"),
+        ("2C", "wrong step", "my.py:20"),
     ]
-    text = text_of(screen)
-    assert (screen.has_mistake, "FAILED" in text, "estimate: 90 of 90" in text) == (True, False, True)
-    assert "2 wrong steps and 1 warning in the list above" in text
-    assert text.endswith("no test has failed. Next, see the first wrong step again:\npytest TestY2A 1")
 
 
-def test_warning_of_an_inspection_is_no_mistake() -> None:
-    screen = Machine(shows(TestX2B=(WAIT,))).check()
-    assert not screen.has_mistake
-    assert screen.lines(80, 21)[2].endswith("1 warning")
-    assert text_of(screen).endswith("there is a warning. Next, see it again:\npytest TestX2B 1")
+def test_failure_is_left_out_if_another_trial_shows_its_wrong_step() -> None:
+    explained = TWO_VOTES | {"mistake": "vote changed at my.py:10", "code": VOTE.code, "findings": (VOTE,)}
+    assert listed({"2A": [TWO_VOTES, explained]}) == [("2A", "failure", "my.py:10")]
 
 
-@pytest.mark.parametrize(("failing", "is_listed"), [("TestX2A", True), ("TestY2A", False)])
-def test_later_parts_are_inspected_beside_a_failure_unless_all_trials_fail(failing: str, is_listed: bool) -> None:
-    found = shows(TestX2C=(VOTE,))
-    screen = Machine(lambda *trial: {"cause": "lab"} if failing in trial else found(*trial)).check()
-    assert f"first finding: {failing} in virtual time" in text_of(screen)
-    assert ("1 wrong step in the list above" in text_of(screen)) == is_listed
+@pytest.mark.parametrize(("has_effect", "entries"), [(True, 1), (False, 2)])
+def test_warning_is_an_effect_only_after_a_harmful_step(has_effect: bool, entries: int) -> None:
+    warned = {"warnings": ("an election",), "warning_kinds": ("needless election",)}
+    assert len(listed({"2A": [warned | {"findings": (replace(VOTE, has_effect=has_effect),)}]})) == entries
 
 
-def test_failure_does_not_wait_for_more_inspections_of_a_part_that_has_shown_a_finding() -> None:
-    outcomes = {
-        ("steps", "TestX2B"): {"cause": "lab", "findings": (VOTE,)},
-        ("steps", "TestY2B"): {"elapsed": 100},
-    }
-    machine = Machine(lambda check, test, seed: outcomes.get((check, test), {}))
-    assert "1 wrong step in the list above" in text_of(machine.check())
-    assert machine.now < 45
+def test_warning_never_hides_a_failure() -> None:
+    scenarios = [{"findings": (replace(WAIT, kind="two votes"),)}, TWO_VOTES]
+    assert ("2A", "failure", "my.py:5") in listed({"2A": scenarios})
 
 
-def test_inspections_that_did_not_fit_before_a_failure_follow_it() -> None:
-    outcomes = {
-        ("steps", "TestY2A"): {"elapsed": 35},
-        ("tests", "TestX2A"): {"cause": "lab"},
-        ("steps", "TestX2C"): {"findings": (VOTE,)},
-    }
-    machine = Machine(lambda check, test, seed: outcomes.get((check, test), {}))
-    assert "1 wrong step in the list above" in text_of(machine.check())
-    assert machine.trials().index(("tests", "TestX2A", 1)) < machine.trials().index(("steps", "TestX2C", 1))
+def test_wrong_step_prevents_done_and_costs_no_points() -> None:
+    text = text_of(Machine(scenarios=lambda job: [{"findings": (VOTE,)}], policy=POLICY).check())
+    assert "FAILED" not in text
+    for said in (
+        "estimate: 90 of 90",
+        "it voted twice",
+        VOTE.code,
+        "a fact",
+        "pytest TestHunt2A 1",
+        "Not done: 1 wrong",
+    ):
+        assert text.count(said) == 1, said
 
 
 def test_short_check_begins_with_the_tests() -> None:
     machine = Machine()
     machine.check(10)
     assert machine.jobs[0].check == TESTS
-
-
-def test_slow_inspection_does_not_hold_up_the_other_checks() -> None:
-    machine = Machine(lambda *trial: {"elapsed": 1e6} if trial == ("steps", "TestY2A", 1) else {})
-    machine.check()
-    assert all(machine.results.trials(TESTS, test) for test in POINTS)
 
 
 # --- the next check ---
@@ -546,8 +549,7 @@ def test_rare_failure_is_not_forgotten_while_the_solution_is_unchanged() -> None
     first = Machine(fails("race", "TestY2B"))
     first.check()
     second = Machine(results=reloaded(first.results, "version"))
-    assert second.check().finding == first.screen.finding
-    assert "2C" not in {job.part.name for job in second.jobs}
+    assert second.check().mistakes == first.screen.mistakes != []
 
 
 @pytest.mark.parametrize("is_repaired", [False, True])
@@ -557,22 +559,18 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
     second = Machine(results=reloaded(first.results, "another"), **({} if is_repaired else {"verdict": first.verdict}))
     text = text_of(second.check())
     assert second.trials()[0] == ("race", "TestY2B", 1)
-    assert ("passes now: TestY2B with the race detector" in text, "FAILED" in text, second.now > 100) == (
-        is_repaired,
-        not is_repaired,
-        is_repaired,
-    )
+    assert ("Done" in text, "FAILED" in text) == (is_repaired, not is_repaired)
 
 
-@pytest.mark.slow
-def test_rare_wrong_step_is_kept_and_is_looked_for_again_after_a_change() -> None:
-    first = Machine(lambda *trial: {"findings": (VOTE,)} if trial == ("steps", "TestY2B", 2) else {})
-    assert first.check().has_mistake
-    assert Machine(results=reloaded(first.results, "version")).check().has_mistake
-    assert Machine(first.verdict, reloaded(first.results, "another")).check().has_mistake
-    repaired = Machine(results=reloaded(first.results, "another"))
-    assert "Done" in text_of(repaired.check())
-    assert reloaded(repaired.results, "a third").to_inspect == []
+def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt() -> None:
+    first = Machine(scenarios=lambda job: [{"findings": (VOTE,)}] * (job.first_seed == 2), parts=PARTS[:1])
+    assert first.check(40).is_wrong
+    assert replace(first, results=reloaded(first.results, "another")).check(40).is_wrong
+    repaired = Machine(results=reloaded(first.results, "another"), parts=PARTS[:1])
+    assert "Done" in text_of(repaired.check(40))
+    assert repaired.jobs[0].options == ["-m", "2A", "--hunt=1x", "--inspect", "--seed=2"]
+    assert any(job.is_first_hunt for job in repaired.jobs)
+    assert reloaded(repaired.results, "a third").to_repeat == []
 
 
 def test_results_are_not_kept_for_another_test_of_the_same_name() -> None:
@@ -602,11 +600,10 @@ def test_harmless_finding_does_not_hide_a_failure_with_isolated_servers() -> Non
     assert "estimate: 0 of 90" in text_of(Machine(lambda check, *_: verdicts.get(check, {}), policy=POLICY).check())
 
 
-@pytest.mark.parametrize(("cost", "points"), [(0, 30), (0.2, 24)])
+@pytest.mark.parametrize(("cost", "points"), [(0, 90), (0.2, 72)])
 def test_harmless_finding_does_not_hide_a_hunt_that_costs_points(cost: float, points: int) -> None:
     machine = Machine(lambda *_: {"cause": "paper"}, policy=replace(POLICY, hunt_cost=cost))
     assert f"estimate: {points} of 90" in text_of(machine.check())
-    assert any(job.check == HUNT for job in machine.jobs) == bool(cost)
 
 
 def test_finding_that_costs_no_points_says_so() -> None:

@@ -19,11 +19,13 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.check.checks import HUNT, RACE, TESTS, Part
 from labrun.check.jobs import Job, RunningJob
+from labrun.check.results import Results
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
 from labrun.trial_id import Key
-from support.changes import INHERITED, changed
+from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
+from support.rare_mistakes import MISTAKES
 
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
 CHECK = "--check=900", "-n2"
@@ -40,30 +42,33 @@ def TestRare2A(make_config, request):
 
 
 @pytest.mark.slow
-def test_failure_is_shown_with_a_command_that_repeats_it(lab: Lab) -> None:
-    result = lab.run("-m", "2A or 2B", f"--raft={BROKEN}/needs_all_votes.py", "--seed=1", *CHECK)
+def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
+    result = lab.run("--raft=raft.skeleton", "--seed=1", "--check", "-n2")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(
         [
-            "*= lab: trials and scenarios of * s =*",
             "2A * (? failed) * FAILED",
             "2B * not run",
-            "*- first finding: TestReElection2A in virtual time -*",
+            "*= 1. 2A, failure in TestInitialElection2A in virtual time =*",
             "expected one leader, got none*",
+            "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton --sim --paper --seed 1",
+            "Not done: 1 failure. *",
         ]
     )
-    assert result.outlines[-2:] == [
-        "Not done. Next, repeat the failure to see its full report:",
-        f"pytest -m 2A -k TestReElection2A --raft {BROKEN}/needs_all_votes.py --sim --paper --seed 1",
-    ]
+
+
+@pytest.mark.slow
+def test_failure_of_the_last_run_is_repeated(lab: Lab) -> None:
+    lab.run_quick("--sim", "--seed=2", "--trials=2", source=FAILS_RARELY).assert_outcomes(passed=1, failed=1)
+    lab.run_quick(*CHECK, source=FAILS_RARELY).stdout.fnmatch_lines(["pytest -m 2A -k TestRare2A * --seed 3"])
 
 
 @pytest.mark.slow
 def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> None:
     result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
-    result.stdout.fnmatch_lines(["only with one seed*", "Not done*", "pytest -m 2A -k TestRare2A * --seed 3"])
+    result.stdout.fnmatch_lines(["only with one seed*", "pytest -m 2A -k TestRare2A * --seed 3", "Not done*"])
     result = lab.run_quick(*CHECK, source=f"{FAILS_RARELY}# a change\n")  # its own seeds are random
-    result.stdout.fnmatch_lines(["2A * 1 (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
+    result.stdout.fnmatch_lines(["2A * (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
 
 
 @pytest.mark.slow
@@ -78,7 +83,7 @@ def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> No
 def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) -> None:
     result = lab.run_quick(*CHECK, source=f"{MARKED}def TestOdd2A{body}\n")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
-    result.stdout.fnmatch_lines(["*first finding: TestOdd2A*", message, "pytest -m 2A -k TestOdd2A *"])
+    result.stdout.fnmatch_lines(["*failure in TestOdd2A*", message, "pytest -m 2A -k TestOdd2A *"])
 
 
 @pytest.fixture
@@ -99,7 +104,7 @@ def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
 def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> None:
     job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
     with closing(ended(job, workers)) as running:
-        (outcome,) = running.new_outcomes()
+        outcome = running.new_outcomes()[-1]
         assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
         assert all(tries.count for tries in outcome.coverage.values())
         assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
@@ -127,12 +132,21 @@ def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert
 
 
 @pytest.mark.slow
-def test_scenario_that_a_job_has_found_is_shrunk_by_the_next_hunt(lab: Lab, workers: Workers) -> None:
-    options = f"--raft={BROKEN}/forgets_vote.py", "-o", f"cache_dir={Path('cache').absolute()}"
-    with closing(ended(Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 1),), 900.0), workers, *options)) as running:
-        (outcome,) = running.new_outcomes()
-    assert (outcome.record.passed, "shrunk" in outcome.text) == (False, False)
-    lab.run("-m2A", "--hunt=1x", *options).stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
+def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: Lab, workers: Workers) -> None:
+    lab.solution(
+        changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
+    )
+    options, part = ("--raft=my.py", "-o", f"cache_dir={Path('cache').absolute()}"), Part("2B", ("TestBasicAgree2B",))
+    results = Results("version", 1)
+    job = Job(part, HUNT, (Key("TestHunt2B", 1),), 900.0, is_first_hunt=True)
+    with closing(ended(job, workers, *options)) as running:
+        for outcome in running.new_outcomes():
+            results.add(part, HUNT, outcome)
+    found = results.mistakes([part])
+    assert sorted(finding.kind for finding in found) == ["commits an older entry", "counts an older vote"]
+    result = lab.run(*found[-1].record.repeat.split()[1:], *options)
+    result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
+    assert found[-1].record.code in result.stdout.str()
 
 
 # The trial says where it runs, and then waits for its end.
@@ -223,7 +237,7 @@ def TestReal2A(make_config, request):
         raise ValueError("only here")
 """
     result = lab.run_quick(*CHECK, source=source)
-    result.stdout.fnmatch_lines(["*first finding: TestReal2A on real threads*", "ValueError: only here*"])
+    result.stdout.fnmatch_lines(["*failure in TestReal2A on real threads*", "ValueError: only here*"])
 
 
 @pytest.mark.slow

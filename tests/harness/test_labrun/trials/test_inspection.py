@@ -10,8 +10,6 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.catalog import LABS
-from labrun.catalog.record import Lab as LabRecord
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
 from support.changes import INHERITED, changed
@@ -94,14 +92,6 @@ def test_trial_that_cannot_be_repeated_says_that_it_was_not_inspected() -> None:
 @pytest.mark.parametrize("other", ["--isolate", "--hunt"])
 def test_options_without_a_recording_are_refused(lab: Lab, other: str) -> None:
     lab.run("--inspect", other).stderr.fnmatch_lines([f"ERROR: --inspect *: remove {other}"])
-
-
-@pytest.mark.parametrize("record", LABS, ids=lambda record: record.name)
-def test_each_part_has_inspected_tests_that_exist(record: LabRecord) -> None:
-    sources = [(record.tests / part.file).read_text() for part in record.parts]
-    found = [[test for test in record.inspected_tests if f"def {test}(" in source] for source in sources]
-    assert all(found)
-    assert sum(map(len, found)) == len(record.inspected_tests)
 
 
 @pytest.mark.slow

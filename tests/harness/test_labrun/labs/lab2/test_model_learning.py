@@ -186,7 +186,7 @@ FLAG = {
 }
 UNKNOWN_MEANING = (
     "not checked: saving before a reply, and votes for older logs, because the meaning of MatchIndex in successful "
-    "replies is unknown; set it only in refusals"
+    "replies is unknown; --inspect and --check look at the saved logs instead"
 )
 LAZY_DESIGNS = {  # edits of a Raft that saves after its reply, and what stays unchecked
     "the saved index": ({}, []),

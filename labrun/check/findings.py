@@ -1,0 +1,90 @@
+"""The findings in a trial's record, and the list that has one of them for each mistake.
+
+The list only chooses what to show. Verdicts and points count all trials, so a mistake that the list takes for an effect
+of another one appears in the next check.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Literal
+
+from labrun.check.checks import Check, Part
+from labrun.record import LAB_WARNING, Record, without_numbers
+from labrun.worker.exchange import Outcome
+
+MAX_KIND = 60  # characters of a message that stands for its kind
+
+Level = Literal["failure", "wrong step", "warning"]
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A failure, a wrong step or a warning, and where it was found."""
+
+    part: str
+    check: str
+    scenario: int  # its number in a hunt, or 0
+    level: Level
+    record: Record  # of the trial, with the explanation of this finding
+    text: str
+    kind: str
+    place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
+    effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
+
+    @property
+    def key(self) -> tuple[str, ...]:
+        return self.part, self.check, self.record.test, self.level, self.kind, self.place
+
+    def explains(self, other: Finding) -> bool:
+        """Whether another finding is about the same line, or blames none and looks like this one or its effects."""
+        if other.place and other.place == self.place:
+            return True
+        return not other.record.code and (other.kind == self.kind or other.kind in self.effects)
+
+
+def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
+    record, finding = outcome.record, partial(Finding, part.name, check.name, outcome.scenario)
+    trouble = frozenset((*record.broken_rules, *record.warning_kinds))
+    plain = record.changed(causes=(), code="", facts=(), fact_code=(), fact_ranks=())
+    for step in record.findings:
+        level: Level = "wrong step" if step.certainty == "proved" else "warning"
+        shown = plain.changed(message=step.text, code=step.code, facts=step.facts)
+        yield finding(level, shown, step.text, step.kind, step.place, trouble if step.has_effect else frozenset())
+    if record.passed:
+        for kind, text in _warnings(outcome):
+            yield finding("warning", plain.changed(message=text), text, kind)
+        return
+    symptom = without_numbers(record.message)[:MAX_KIND]
+    located = re.fullmatch(r"(.*) at (.*:\d+)", record.mistake)
+    kind, place = located.groups() if located else (record.mistake or symptom, "")
+    yield finding("failure", record, outcome.text or record.message, kind, place, trouble | {symptom})
+
+
+def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:
+    """Yield the kind and the text of each warning. A class of Python's warnings covers different mistakes."""
+    record = outcome.record
+    kinds = dict(zip(record.warnings, record.warning_kinds, strict=False))
+    for text in (*record.warnings, *outcome.warnings):
+        kind = kinds.get(text, "Warning")
+        yield without_numbers(text) if kind.endswith("Warning") else kind, text
+    for line in record.printed_warnings:
+        if line.startswith(LAB_WARNING):
+            yield "needless election", line.removeprefix("warning: ")
+
+
+def one_for_each_mistake(findings: Sequence[Finding]) -> list[Finding]:
+    """Leave out repetitions and effects, and keep the order.
+
+    A finding that blames a line stands for those that do not, but a warning never stands for anything worse.
+    """
+    kept: list[Finding] = []
+    known: list[Finding] = []
+    for finding in sorted(findings, key=lambda finding: (finding.level == "warning", not finding.record.code)):
+        if not any(earlier.explains(finding) for earlier in known):
+            kept.append(finding)
+        known.append(finding)
+    return [finding for finding in findings if finding in kept]

@@ -1,0 +1,111 @@
+"""Figure 2: commitIndex rises only by a leader's word (AppendEntries, rule 5) or by counting (Leaders, rule 4)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labrun.labs.lab2.steps.entries import leader_with_log
+from labrun.labs.lab2.steps.instances import Instance
+from labrun.labs.lab2.steps.match_index import may_know_of
+from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch.findings.track import by_key
+from labwatch.state.recording import Change
+
+Trouble = tuple[str, str, str]  # the kind of a wrong step, the end of its sentence, and a question
+
+
+def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
+    if server.history.calls_other_methods or server.state.recording.since:
+        return  # the server may know more than the recorded messages say
+    for edit in server.commit.edits:
+        change, index = edit.change, min(edit.after or 0, server.completed(server.commit, edit.change) or 0)
+        if index <= (edit.before or 0):
+            continue
+        if index <= _told(server, change):
+            trouble = _check_entry(server, index, change)
+        else:
+            trouble = _check_count(server, index, change)
+        if trouble:
+            kind, why, question = trouble
+            said = f"{server} committed index {index} at {change.time:.3f} s, {why}"
+            yield WrongStep(
+                kind, said, question, event=server.event_before(change), change=change, shows_condition=True
+            )
+            return  # later commits may build on this one
+
+
+def _told(server: Instance, change: Change) -> int:
+    """The highest index of whose commit a server may have heard, or that it has committed before.
+
+    A field that the paper lacks may pass on what any server has committed. Of three servers, a follower and its leader
+    are a majority, so a handler may commit the entries of its request.
+    """
+    now, handling = change.origin.event, server.state.step_of[change].handling
+    event = server.event_before(change)
+    commits = [
+        (each.me, max(filter(None, [each.commit.before(change), *each.commit.until(event)]), default=0))
+        for each in server.others
+        if server.state.changes[each.owner][0].time <= change.time
+    ]
+    known = max(index for _, index in commits)
+    told = [index for me, index in commits if me == server.me]
+    for call in server.received:
+        if call.began and call.began.number <= now:
+            is_unclear = call.args.says_more or (call.kind != "vote" and call.is_unreadable)
+            told += [call.commit, call.args.lastincludedindex or 0, known if is_unclear else 0]
+    if handling and server.history.n <= 3:
+        told.append(handling.last)
+    answers = (call for call in server.sent if call.delivered and call.delivered.number <= now and call.reply.says_more)
+    told += [min(known, n + 1) if type(n) is int else known for call in answers for n in call.reply.own if n]
+    return max(told)
+
+
+def _check_entry(server: Instance, index: int, change: Change) -> Trouble | None:
+    """A follower may note LeaderCommit early. That is wrong only if it applies an entry that its leader lacks."""
+    applied = server.history.put.get(index, {}).get(server.me)
+    if applied is None or applied.number <= change.origin.event or server.state.owner_of(applied) != server.owner:
+        return None
+    log, later = server.log.after(change), server.log.at(applied)
+    leader, of_leader = leader_with_log(server, server.terms_at(change)[-1], change)
+    if not (log and later and of_leader) or index <= max(log.first, later.first, of_leader.first):
+        return None
+    if None in (own := log.term(index), other := of_leader.term(index)) or not other != own == later.term(index):
+        return None
+    return (
+        "commits another entry",
+        f"where it has an entry of term {own!r}, and its leader, {leader}, one of term {other!r}",
+        "does it check the log and remove conflicts first, and commit at most the request's last entry?",
+    )
+
+
+def _check_count(server: Instance, index: int, change: Change) -> Trouble | None:
+    """A leader may count after it has stepped down, and may commit an older entry that all servers have (5.4.2)."""
+    event, log, n = server.event_before(change), server.log.after(change), server.history.n
+    peers = [peer for peer in server.history.numbers if peer != server.me]
+    terms = [term for term, sent in server.led.items() if sent.number <= event.number]
+    if not peers:
+        return None
+    has = {term: sorted(may_know_of(server, peer, term, event) for peer in peers) for term in terms}
+    for term, indices in has.items():
+        highest = indices[-(n // 2)]
+        last_term = log.term(int(min(highest, log.last))) if log else None
+        if index <= highest and (
+            last_term in (None, term) or (index <= indices[0] and term == terms[-1] == server.term.after(change))
+        ):
+            return None
+    term = server.term.after(change)
+    if term not in has:
+        if term in server.led or (server.roles and server.role.after(change) == server.roles.leader):
+            return None  # it has just won, and matchIndex has its own invariant
+        return "follower commits", "above every LeaderCommit that it had received", "does only a leader count replicas?"
+    copies = 1 + sum(index <= each for each in has[term])
+    if log and copies > n // 2:
+        return (
+            "commits an older entry",
+            f"an entry of term {log.term(index)!r}, by counting replicas as leader of term {term} (Figure 8)",
+            "does it count replicas only for entries of its own term?",
+        )
+    matches = by_key(server.match.after(change))
+    if 1 + sum(type(match := matches.get(peer)) is int and index <= match for peer in peers) > copies:
+        return None  # matchIndex is wrong
+    return "commits without a majority", f"when it knew of {copies} of {n} copies", "does it wait for more than half?"
