@@ -220,8 +220,11 @@ class Handout:
         (to / "docs").mkdir()
         pages = syllabus.pages_of(parts)
         for name in pages:
-            page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages, parts)
-            (to / "docs" / name).write_text(page, encoding="utf-8")
+            if name.endswith(".md"):
+                page = for_handout((DOCS / name).read_text(encoding="utf-8"), pages, parts)
+                (to / "docs" / name).write_text(page, encoding="utf-8")
+            else:
+                (to / "docs" / name).write_bytes((DOCS / name).read_bytes())
 
     def _write_own_lab(self, to: Path, lab: Lab) -> None:
         """The skeleton takes the solution's place. If it has a folder of its own, its modules come with it."""

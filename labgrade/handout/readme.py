@@ -114,7 +114,7 @@ def _section_of(page: Path, heading: str) -> str:
 
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
     """The values of a template for the version, the table of parts, and the sentences that say which are graded."""
-    rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part}` |" for part in parts]
+    rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part} --sim` |" for part in parts]
     graded = "Your course tells you which parts are graded."
     if syllabus.in_order(rules.parts):
         graded = f"The tests of {syllabus.in_words(rules.parts)} are graded: see [How you are graded]"

@@ -39,7 +39,7 @@ LAB = Lab(
     pieces=(RAFT,),
     pages=(
         *("assignment.md", "students.md", "debugging.md", "check.md", "from-go.md"),
-        *("virtual-time.md", "races.md", "rules.md", "hunting.md"),
+        *("virtual-time.md", "rules.md", "hunting.md", "picture.png"),
     ),
     package="raft",
     harness="raft.config",

@@ -100,7 +100,7 @@ class Duties:
     def _warn_if_slow(self, due: Due | None, since: float) -> None:
         now = self._cluster.seconds()
         if due and now > since + SLOW:
-            warning = f"slow duty: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
+            warning = f"slow in a liveness check: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
             self.warnings.setdefault("slow duty", warning)
             self._cluster.print(f"  warning: {warning}")
 

@@ -27,6 +27,8 @@ from raft.raft import LogEntry
 from support.changes import REFERENCE, changed
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
+from conftest import needs_fork
+from support.changes import write_raft, write_service
 
 PAGES = {
     page.name: page.read_text() for page in (REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md")))
@@ -34,8 +36,8 @@ PAGES = {
 ALL = "\n".join(PAGES.values())
 FLAT = " ".join(ALL.split())
 
-HALF = (GALLERY / "half_the_votes_are_enough.py").read_text()
-ONE_WRONG_LINE = changed(REFERENCE, {"self.votes > len": "self.votes >= len"})
+WRONG, RIGHT = re.search(r"```diff\n-(.*)\n\+(.*)", PAGES["students.md"]).groups()
+ONE_WRONG_LINE = changed(REFERENCE, {RIGHT: WRONG})
 RACY = """
 import raft.raft as base
 
@@ -62,19 +64,22 @@ def plain(text: str) -> str:
 def examples() -> list[Any]:
     """Return each `$ command` of the pages with the output shown below it. `...` stands for omitted lines."""
     return [
-        pytest.param(page, *example.partition("\n")[::2], id=f"{page}-{example.partition(chr(10))[0][2:50]}")
+        pytest.param(page, number, *example.partition("\n")[::2], id=f"{page}-{number}")
         for page in PAGES
-        for example in blocks(page, "console")
+        for number, example in enumerate(blocks(page, "console"))
     ]
 
 
-@pytest.mark.slow_except("debugging.md-pytest -m 2A -k Initial --sim --seed 1 --raft sk")
-@pytest.mark.parametrize(("page", "command", "output"), examples())
+@pytest.mark.slow_except("students.md-0")
+@pytest.mark.parametrize(("page", "number", "command", "output"), examples())
 def test_console_example_prints_the_documented_output(
-    page: str, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    page: str, number: int, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "skeleton.py").write_text((REPOSITORY / "raft/skeleton.py").read_text())
-    (tmp_path / "myraft.py").write_text({"races.md": RACY, "README.md": ONE_WRONG_LINE}.get(page, HALF))
+    rafts = {
+        "students.md": [(REPOSITORY / "raft/skeleton.py").read_text(), ONE_WRONG_LINE, REFERENCE, REFERENCE],
+        "virtual-time.md": [RACY],
+    }
+    (tmp_path / "myraft.py").write_text(rafts[page][number] if page in rafts else ONE_WRONG_LINE)
     if page == "own-lab.md":
         write_example(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
@@ -90,16 +95,7 @@ def test_documented_options_exist() -> None:
     known = set(options.OPTIONS)
     for command in ("labgrade", "tests/harness/tools/mutation"):
         known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
-    known |= {
-        "--help",
-        "--markers",
-        "--junitxml",
-        "--no-summary",
-        "--dist",
-        "--tb",
-        "--pdb",
-        "--timeout-method",
-    }  # of pytest
+    known.update(re.findall(r"--[a-z-]+", run_module("pytest", "--help", cwd=REPOSITORY).stdout))
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
 
@@ -117,6 +113,9 @@ def test_links_between_pages_are_valid() -> None:
         folder = REPOSITORY if page == "README.md" else REPOSITORY / "docs"
         for target in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", text):
             assert (folder / target).exists(), f"{page} links to {target}"
+        for target, anchor in re.findall(r"\]\(([^)#:]*)#([^)]*)\)", text):
+            headings = re.findall(r"^#+ (.*)", PAGES[Path(target or page).name], re.MULTILINE)
+            assert anchor in [re.sub(r"[^\w -]", "", h).lower().replace(" ", "-") for h in headings], (page, anchor)
 
 
 def test_documented_files_exist() -> None:
@@ -185,10 +184,21 @@ def test_documented_size_of_saved_log_is_correct() -> None:
             e.Encode(value)
         return len(w.getvalue())
 
-    assert f"| {size(0)} + {size(1) - size(0)} |" in PAGES["go.md"]
+    assert f"takes {size(0)} bytes, and {size(1) - size(0)} for each entry" in FLAT
 
 
 def test_mistakes_compared_with_go_are_in_the_gallery() -> None:
     named = re.findall(r"^\| `(\w+)` \| Test", PAGES["go.md"], re.MULTILINE)
     assert len(named) == 5
     assert set(named) <= {bug.name for bug in bugs()}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[], pytest.param(["--isolate"], marks=needs_fork)], ids=str)
+def test_service_gets_the_documented_field_of_an_own_apply_msg(tmp_path: Path, options: list[str]) -> None:
+    subclass = blocks("from-go.md", "python")[-1]
+    edits = {"\ndef Make(": f"\n{subclass}\ndef Make(", "CommandValid=True,": "CommandValid=True, CommandTerm=7,"}
+    write_raft(tmp_path, changed(REFERENCE, edits))
+    write_service(tmp_path, "kvraft", {"self.execute(msg.Command)": "self.execute({7: msg.Command}[msg.CommandTerm])"})
+    selection = "-m2B or 3A", "-kBasicAgree or OnePartition", "--raft=myraft.py", "--service=."
+    assert " 2 passed" in run_module("pytest", *selection, "--sim", *options, cwd=tmp_path).stdout
