@@ -25,9 +25,8 @@ from labrun.command_line.settings import Settings, existing_settings, get_settin
 from labrun.items import interrupted_trials
 from labrun.items.failure_text import FailureTexts, Section, explanation_of, is_explanation
 from labrun.items.identities import Selection, open_channel
-from labrun.items.inspection_summary import INSPECTION_TITLE, inspection_lines
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
-from labrun.items.rule_summary import counts_for_last_line, unchecked_lines
+from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.wrapping import wrap, wrap_traceback

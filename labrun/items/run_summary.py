@@ -1,0 +1,53 @@
+"""The summary of a run: the paper's unchecked rules, the findings of --inspect, and counts for pytest's last line."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from labrun.record import Record, WordedFinding
+
+MAX_LINES = 8  # about rules that were not checked
+INSPECTION_TITLE = "lab: wrong steps and warnings"
+
+
+def unchecked_lines(records: Sequence[Record]) -> list[str]:
+    """Name each reason once. A failed trial has its reasons in its own report."""
+    passed = [record for record in records if record.passed]
+    noun = "tests" if len({record.test for record in passed}) == len(passed) else "trials"
+    return [
+        f"paper: {reason}" + f" (in {count} of {len(passed)} passed {noun})" * (count < len(passed))
+        for reason, count in Counter(reason for record in passed for reason in record.unchecked).most_common(MAX_LINES)
+    ]
+
+
+def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
+    """Return the trials that "passed" alone would misdescribe, by the words that follow their number."""
+    passed = [record for record in records if record.passed]
+    kinds = {
+        "broke a rule of the paper": [record for record in passed if record.broken],
+        "with a lab warning": [record for record in passed if record.printed_warnings and not record.broken],
+    }
+    return {words: found for words, found in kinds.items() if found}
+
+
+def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Record]]:
+    """Return the first finding of each kind and line, with its trial. Wrong steps come before warnings."""
+    first: dict[object, tuple[WordedFinding, Record]] = {}
+    for record in records:
+        for finding in record.findings:
+            first.setdefault(finding.key, (finding, record))
+    return sorted(first.values(), key=lambda pair: pair[0].certainty != "proved")
+
+
+def inspection_lines(records: Iterable[Record]) -> Iterator[str]:
+    """Yield the lines below INSPECTION_TITLE: each mistake once, with its facts and a command that shows it."""
+    found = distinct_findings(records)
+    if not found:
+        yield "no wrong step and no warning"
+    for finding, record in found:
+        yield finding.headline
+        if finding.code:
+            yield f"    {finding.code}"
+        yield from (f"  {fact}" for fact in finding.facts)
+        yield f"  repeat with: {record.repeat}"
