@@ -8,7 +8,7 @@
     monitor.unchecked                             # which rules were not checked, and why
 
 `dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
-`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `saved_snapshots`; and with
+`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `storage`; and with
 hints: `traffic`. They share a Cluster (labrun.labs.lab2.model), and report to `findings`.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.

@@ -15,8 +15,7 @@ from labrun.labs.lab2.rules.elections import Elections
 from labrun.labs.lab2.rules.findings import EXTENDED_RULES, Findings
 from labrun.labs.lab2.rules.logs import OTHER_INDICES, Logs
 from labrun.labs.lab2.rules.methods import Methods
-from labrun.labs.lab2.rules.saved_snapshots import SavedSnapshots
-from labrun.labs.lab2.rules.storage import Storage
+from labrun.labs.lab2.rules.storage import SavedSnapshots, Storage
 from labrun.labs.lab2.rules.terms import Terms
 from labrun.labs.lab2.rules.timers import Timers
 from labrun.labs.lab2.rules.traffic import Traffic

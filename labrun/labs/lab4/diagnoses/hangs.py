@@ -18,8 +18,7 @@ from labrpc.harness.wording import counted, joined, time_of
 from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
 from labrun.labs.lab3.diagnoses import stages
 from labrun.labs.lab3.diagnoses.operations import last_decisions
-from labrun.labs.lab4.diagnoses.configurations import configurations_in
-from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial, configurations_in
 from labrun.labs.lab4.ownership import configs_in_replies
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects, first_missing

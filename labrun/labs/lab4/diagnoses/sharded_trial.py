@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Iterator
 
 from labrun.labs.lab3.diagnoses.stages import LONG
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch.findings.evidence import Evidence
 from labwatch.grouped_trial import GroupedTrial
 from labwatch.source import Source
+from labwatch.state.values import Object, Path, Value, parts_of
 
 
 class GroupTrial(ServiceTrial):
@@ -55,3 +57,12 @@ class ShardedTrial(GroupedTrial[GroupTrial]):
     @property
     def shard_groups(self) -> list[GroupTrial]:
         return [group for group in self.of_groups.values() if group.serves_shards]
+
+
+def configurations_in(path: Path, value: Value, start: int = 0) -> Iterator[tuple[Path, Object]]:
+    """Yield each configuration in the value at `path`, whatever its class, with its path. Lists count from `start`."""
+    if isinstance(value, Object) and type(value.fields.get("Num")) is int and "Groups" in value.fields:
+        yield path, value
+    else:
+        for step, part in parts_of(value, start).items():
+            yield from configurations_in((*path, step), part)
