@@ -160,12 +160,8 @@ class Detector:
                 self._report(variable, other, access)
 
     def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None:
-        """Do the same as `record` for the most frequent access: the first read of a variable in the thread's epoch."""
-        code = frame.f_code
-        is_usual = thread.locks and self._is_program(code.co_filename)
-        access = Access(thread, [(code, frame.f_lasti)] if is_usual else self._stack(frame, thread), False)
-        for other in variable.record_read(access):
-            self._report(variable, other, access)
+        """Record a read by `thread`, which must be the current thread. A released name; the hooks call `record`."""
+        self.record((variable,), False, frame)
 
     def read_everything(self, obj: object) -> None:
         """Record that the current thread reads an object and everything that it holds, to encode it."""
