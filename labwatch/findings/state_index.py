@@ -230,10 +230,6 @@ class StateIndex(Generic[CallType]):
                     yield self.decided(guards[-1][0])
                 return
 
-    def last_save(self, owner: Owner, until: float) -> j.Saved | None:
-        saves = reversed(self.trial.servers[owner.server].saves)
-        return next((e for e in saves if e.incarnation == owner.incarnation and e.time <= until), None)
-
     def save(self, saved: j.Saved, text: str) -> Iterator[Fact]:
         """Describe a save with the line that made it, if that was recorded."""
         if origin := self.recording.origins.get(saved.number):

@@ -12,7 +12,6 @@ import functools
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.learning import vocabulary_of
@@ -31,14 +30,6 @@ class Leadership:
     last: float = 0.0  # s, when the last one was sent
     commit: int = 0  # its highest LeaderCommit
     successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and the acknowledged index
-
-    def accepted(self, index: int, since: float = 0.0) -> dict[int, float]:
-        """By follower: the time (s) of its first reply, from `since` on, that accepts entries up to `index`."""
-        found: dict[int, float] = {}
-        for time, follower, last in sorted(self.successes):
-            if last >= index and time >= since:
-                found.setdefault(follower, time)
-        return found
 
 
 class History(Cluster):
@@ -138,14 +129,6 @@ class History(Cluster):
     def has_field(self, kind: str, name: str) -> bool:
         """Whether every class for this kind of message has the paper's field `name`."""
         return all(fields.has(name) for (_, of), fields in self.classes.items() if of == kind)
-
-    def entries(self, call: RaftCall) -> Iterator[tuple[int, int | None, Any]]:
-        """The index, term and command of each entry in AppendEntries, if they have the paper's names."""
-        names = call.method.args.entry
-        if names is not None and names.has("command") and call.previous is not None and not self.counts_from_snapshots:
-            for index, data in enumerate(call.entries, call.previous + 1):
-                entry = names.decode(data)
-                yield index, entry.term, entry.command
 
     def leaderships(self) -> list[Leadership]:
         """The AppendEntries of each leader, by term."""

@@ -328,12 +328,12 @@ def test_indices_in_messages_may_count_from_the_snapshot(tmp_path: Path, test: s
 
 @pytest.mark.parametrize("sign", ["saved", "made"])
 @pytest.mark.parametrize(
-    ("before", "after", "entries"),
-    [((1, 2), 3, [(1, 1, "a")]), ((0, 0), 1, [])],
+    ("before", "after", "is_offset"),
+    [((1, 2), 3, False), ((0, 0), 1, True)],
     ids=["a counter", "the end of the snapshot"],
 )
-def test_only_an_additional_number_that_changes_with_snapshots_hides_entries(
-    before: tuple[int, int], after: int, entries: list[tuple[int, int, str]], sign: str
+def test_only_an_additional_number_that_changes_with_snapshots_is_an_offset(
+    before: tuple[int, int], after: int, is_offset: bool, sign: str
 ) -> None:
     trial = FakeTrial()
     args = AppendEntriesAfterSnapshot(1, Entries=[LogEntry(1, "a")])
@@ -344,9 +344,9 @@ def test_only_an_additional_number_that_changes_with_snapshots_hides_entries(
     else:
         trial.journal.made_snapshot(0, 1, 1, b"snapshot")  # the Raft may send its next messages before it saves
     args.Base = after
-    last = trial.send(0, 1, args, PlainReply, "AppendEntries")
+    trial.send(0, 1, args, PlainReply, "AppendEntries")
     index = TrialIndex(Evidence(trial.journal, Source([])))
-    assert list(index.entries(index.calls[last.number])) == entries
+    assert index.counts_from_snapshots == is_offset
 
 
 def test_entry_that_does_not_follow_the_snapshot_on_apply_channel() -> None:
