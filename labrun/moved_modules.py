@@ -109,7 +109,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labrun.hunt.scenario": "labrun.labs.lab2.hunt.scenario",
     "labrun.hunt.situations": "labrun.labs.lab2.hunt.situations",
     "labrun.integrity": "labrun.watchers.integrity",
-    "labrun.interrupted_trials": "labrun.items.interrupted_trials",
+    "labrun.interrupted_trials": "labrun.items.shared_folder",
     "labrun.isolated.attributes": "labrun.isolated.protocol.attributes",
     "labrun.isolated.clock": "labrun.isolated.judge.clock",
     "labrun.isolated.election_check": "labrun.labs.lab2.isolated.election_check",

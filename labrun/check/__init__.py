@@ -9,7 +9,6 @@ workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early
 results        adds up the records, and keeps them for the next check
 findings       what a record shows, and the list that has each mistake once
-limits         the rules that were not checked, and the situations that were never reached
 estimate       the points that a handout's policy gives for these results
 screen         the end of the output
 """

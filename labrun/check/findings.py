@@ -27,41 +27,44 @@ class Finding:
 
     part: str
     check: str
-    scenario: int  # its number in a hunt, or 0
-    level: Level
     record: Record  # of the trial, with the explanation of this finding
     text: str
-    kind: str
+    level: Level = "failure"  # the cache of release 1.2 has only the fields above
+    kind: str = ""
     place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
     effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
+    scenario: int = 1  # its number, in a hunt
+    stands_alone: bool = False  # of a warning: whether its scenario had no harmful step
 
     @property
-    def key(self) -> tuple[str, ...]:
-        return self.part, self.check, self.record.test, self.level, self.kind, self.place
+    def key(self) -> tuple[object, ...]:
+        return self.part, self.check, self.record.test, self.level, self.kind, self.place, self.stands_alone
 
     def explains(self, other: Finding) -> bool:
-        """Whether another finding is about the same line, or blames none and looks like this one or its effects."""
-        if other.place and other.place == self.place:
-            return True
-        return not other.record.code and (other.kind == self.kind or other.kind in self.effects)
+        """Whether another finding repeats this one, or blames no line and looks like one of its effects."""
+        is_at_same_line = bool(other.place) and other.place == self.place
+        if other.record.code:
+            return is_at_same_line and (other.kind == self.kind or other.level == "warning")
+        return is_at_same_line or other.kind == self.kind or (other.kind in self.effects and not other.stands_alone)
 
 
 def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
-    record, finding = outcome.record, partial(Finding, part.name, check.name, outcome.scenario)
+    record, finding = outcome.record, partial(Finding, part.name, check.name, scenario=outcome.scenario)
     trouble = frozenset((*record.broken_rules, *record.warning_kinds))
     plain = record.changed(causes=(), code="", facts=(), fact_code=(), fact_ranks=())
     for step in record.findings:
         level: Level = "wrong step" if step.certainty == "proved" else "warning"
         shown = plain.changed(message=step.text, code=step.code, facts=step.facts)
-        yield finding(level, shown, step.text, step.kind, step.place, trouble if step.has_effect else frozenset())
+        yield finding(shown, step.text, level, step.kind, step.place, trouble if step.has_effect else frozenset())
     if record.passed:
+        stands_alone = outcome.scenario > 0 and not any(step.has_effect for step in record.findings)
         for kind, text in _warnings(outcome):
-            yield finding("warning", plain.changed(message=text), text, kind)
+            yield finding(plain.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
     symptom = without_numbers(record.message)[:MAX_KIND]
     located = re.fullmatch(r"(.*) at (.*:\d+)", record.mistake)
     kind, place = located.groups() if located else (record.mistake or symptom, "")
-    yield finding("failure", record, outcome.text or record.message, kind, place, trouble | {symptom})
+    yield finding(record, outcome.text or record.message, "failure", kind, place, trouble | {symptom})
 
 
 def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:
@@ -83,7 +86,7 @@ def one_for_each_mistake(findings: Sequence[Finding]) -> list[Finding]:
     """
     kept: list[Finding] = []
     known: list[Finding] = []
-    for finding in sorted(findings, key=lambda finding: (finding.level == "warning", not finding.record.code)):
+    for finding in sorted(findings, key=lambda f: (f.level == "warning", not f.record.code, not f.stands_alone)):
         if not any(earlier.explains(finding) for earlier in known):
             kept.append(finding)
         known.append(finding)

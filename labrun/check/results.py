@@ -128,7 +128,9 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: b
     if saved.version == fresh.version and has_same_names:
         saved.addresses |= fresh.addresses
         return saved
-    fresh.to_repeat = one_for_each_mistake([*saved.findings, *saved.to_repeat])
+    fresh.to_repeat = one_for_each_mistake(
+        sorted([*saved.findings, *saved.to_repeat], key=lambda f: (f.part, ORDER.index(f.check)))
+    )
     return fresh
 
 

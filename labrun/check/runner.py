@@ -155,7 +155,7 @@ class Runner:
     def _add(self, job: Job, outcome: Outcome) -> None:
         results, key = self.results, (job.check.name, outcome.key, job.scenario)
         known = len(results.mistakes(self.parts))
-        if outcome.scenario or not job.scenario:  # a repeated scenario is no hunt
+        if outcome.scenario or not (job.check == HUNT and job.scenario):  # a repeated scenario is no hunt
             results.add(job.part, job.check, outcome)
         if len(results.mistakes(self.parts)) > known:
             self.planner.note_new_mistake(job.part)

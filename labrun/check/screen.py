@@ -11,7 +11,6 @@ from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
 from labrun.check.findings import Finding
-from labrun.check.limits import limits_of
 from labrun.check.runner import Runner
 from labrun.command_line import shell
 from labrun.command_line.options import MAX_CHECK
@@ -67,7 +66,7 @@ class Screen:
 
     def lines(self, width: int) -> list[str]:
         """Return the lines below the title."""
-        notes = [*self._points(), *limits_of(self.runner.results, self.runner.parts), *self._notes()]
+        notes = [*self._points(), *self._limits(), *self._notes()]
         entries = [row for number, finding in enumerate(self.mistakes, 1) for row in _entry(number, finding, width)]
         return [
             *self._table(width),
@@ -146,6 +145,18 @@ class Screen:
                 yield "the mistakes below have cost no points so far"
 
     # --- below the table ---
+
+    def _limits(self) -> Iterator[str]:
+        """Name the unchecked rules and the missed situations. A failure ends a scenario before its situation."""
+        results, parts, untried = self.runner.results, self.runner.parts, 0
+        yield from dict.fromkeys(reason for part in parts for reason in results.unchecked_rules.get(part.name, ()))
+        for part in (part for part in results.reached(parts) if not results.has_failed(part)):
+            for situation, tries in results.coverage.get(part.name, {}).items():
+                untried += not tries.count
+                if tries.count and not tries.is_reached:
+                    yield f"never reached in {counted(tries.count, 'scenario')} of {part.name}: {situation}"
+        if untried:
+            yield f"the hunts have ended before they tried {counted(untried, 'situation')}"
 
     def _notes(self) -> Iterator[str]:
         runner, results = self.runner, self.runner.results

@@ -135,7 +135,7 @@ class CheckSession:
 
     def _last_failures(self) -> list[Key]:
         """Return the first seed with which each selected test has failed in the user's last run."""
-        seeds = failed_seeds(self._config)
+        seeds = failed_seeds(self._config) if get_option(self._config, "--seed") is None else {}
         return [Key(test, seeds[address][0]) for test, address in self._addresses.items() if address in seeds]
 
     def _cache_key(self) -> str:

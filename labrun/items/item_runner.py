@@ -30,10 +30,10 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
-from labrun.items import RECORDED, interrupted_trials, time_limit
+from labrun.items import RECORDED, time_limit
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
-from labrun.items.shared_folder import share, shared_folder
+from labrun.items.shared_folder import save_interrupted, share, shared_folder
 from labrun.items.trial_report import TrialReport
 from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
@@ -152,7 +152,7 @@ class ItemRunner(ABC):
             causes=(shown(deadlock),),
             repeat=repeat_command(config, s, self.node),
         )
-        interrupted_trials.save(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
+        save_interrupted(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
 
     def rules(self, *, failed: bool) -> RuleCheck | None:
         """The check of the paper's rules, or None if the trial was not checked.

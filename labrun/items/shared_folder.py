@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
+import os
 import shutil
 import tempfile
 import uuid
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -28,3 +31,20 @@ def share(config: pytest.Config, name: str, text: str = "") -> None:
     draft = folder / uuid.uuid4().hex
     draft.write_text(text)
     draft.replace(folder / name)  # so that a process which is killed leaves no half file
+
+
+class InterruptedTrial(NamedTuple):
+    """The views of a trial after Ctrl-C, of which pytest makes no report. xdist no longer listens by then."""
+
+    test: str
+    seed: int
+    sections: list[tuple[str, str]]  # titles and texts, as in the report of a failure
+    picture: str | None  # like labrun.record.Record.picture
+
+
+def save_interrupted(config: pytest.Config, trial: InterruptedTrial) -> None:
+    share(config, f"{os.getpid()}.json", json.dumps(trial))
+
+
+def load_interrupted(config: pytest.Config) -> list[InterruptedTrial]:
+    return sorted(InterruptedTrial(*json.loads(file.read_text())) for file in shared_folder(config).glob("*.json"))

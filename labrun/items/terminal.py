@@ -22,12 +22,12 @@ from labrun.command_line.current_course_names import note_for_empty_selection, n
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
-from labrun.items import interrupted_trials
 from labrun.items.failure_text import FailureTexts, Section, explanation_of, is_explanation
 from labrun.items.identities import Selection, open_channel
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
 from labrun.items.selected_trials import SelectedTrials, list_seeds
+from labrun.items.shared_folder import load_interrupted
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.mistakes import Mistakes
@@ -227,7 +227,7 @@ class Terminal:
             return (yield)
         if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
-        interrupted = interrupted_trials.load(self.config)
+        interrupted = load_interrupted(self.config)
         picture = []
         if s and s.picture and (self.records or interrupted):
             failed_first = sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))

@@ -18,7 +18,7 @@ from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.failure_text import Section, explanation_of, is_explanation
-from labrun.items.interrupted_trials import InterruptedTrial
+from labrun.items.shared_folder import InterruptedTrial
 from labrun.items.wrapping import wrap
 from labrun.lab_files import has_references
 from labrun.record import Cause, Record, facts_of

@@ -75,7 +75,7 @@ MISTAKES = {
         },
     ),
     "vote resets no timer": Mistake(
-        r"needless election",
+        r"needless election|after it had granted a vote",
         {
             "reference": {"self.resetElectionTimer()\n\n    def followNewerTerm": "pass\n\n    def followNewerTerm"},
             "ticker": without("                self.heard()", after="args.CandidateId, True"),

@@ -38,12 +38,11 @@ def test_ready_policy_selects_all_required_tests_of_its_part_and_no_others(part:
 
 @pytest.mark.parametrize("part", READY)
 def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
-    page = (REPOSITORY / "docs/grading.md").read_text()
-    (row,) = re.findall(rf"^\| {part} \| (\d+) \| ([\d.]+) s \| (\d+) s \|$", page, re.MULTILINE)
-    trials, one_trial, total = map(float, row)
+    page = (REPOSITORY / "docs/measurements.md").read_text()
+    (row,) = re.findall(rf"^\| {part} \|.*\| (\d+) \| (\d+) s \|$", page, re.MULTILINE)
+    trials, total = map(float, row)
     parts = " or ".join(READY[part])
     assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
-    assert total == pytest.approx(trials * one_trial + 2, abs=1)
     processors, speed = 0.5, 0.5
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * speed
 

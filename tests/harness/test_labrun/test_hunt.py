@@ -414,7 +414,7 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
     monkeypatch.setattr(
         search,
         "execute",
-        lambda target, scenario, seed: Outcome(
+        lambda target, scenario, seed, depth: Outcome(
             scenario, seed, False, situations=[common if scenario.servers == usual.servers else rare]
         ),
     )

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import labgob
-from conftest import REPOSITORY
+from conftest import REPOSITORY, needs_fork
 from labgrade.__main__ import _parser
 from labgrade.base import policy
 from labgrade.base.paths import GALLERY
@@ -24,11 +24,9 @@ from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
 from raft.raft import LogEntry
-from support.changes import REFERENCE, changed
+from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
-from conftest import needs_fork
-from support.changes import write_raft, write_service
 
 PAGES = {
     page.name: page.read_text() for page in (REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md")))
@@ -92,7 +90,7 @@ def test_console_example_prints_the_documented_output(
 
 
 def test_documented_options_exist() -> None:
-    known = set(options.OPTIONS)
+    known = {*options.OPTIONS, "--junitxml"}
     for command in ("labgrade", "tests/harness/tools/mutation"):
         known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
     known.update(re.findall(r"--[a-z-]+", run_module("pytest", "--help", cwd=REPOSITORY).stdout))

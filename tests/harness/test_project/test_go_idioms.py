@@ -20,7 +20,7 @@ CHECKS = [name for name in vars(go_idiom_checks) if name.startswith("check_")]
 @pytest.fixture(scope="module")
 def examples(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A module with all Python examples of the page."""
-    page = (REPOSITORY / "docs/from-go.md").read_text()
+    page = (REPOSITORY / "docs/from-go.md").read_text().partition("## `applyCh`")[0]  # test_docs.py tries the rest
     file = tmp_path_factory.mktemp("idioms") / "examples.py"
     file.write_text("\n".join(re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL)))
     return file

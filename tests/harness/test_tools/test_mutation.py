@@ -243,7 +243,8 @@ def test_lead_of_the_output(named: str, lead: explanations.Lead) -> None:
 @pytest.mark.slow
 def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
     mutant = find_mutant("raft", "InstallSnapshot | self.persist(args.Data)", "early")
-    finding = steps.run_hunt(subject("raft"), mutant, [], seed=1, amount=Amount(scenarios=400))
+    hunts = (steps.run_hunt(subject("raft"), mutant, [], seed, Amount(scenarios=400)) for seed in range(1, 6))
+    finding = next(found for found in hunts if found.is_failure)  # a warning may come first
     assert "replaced its saved snapshot" in finding.causes[-1]
     assert explanations.aim(finding.causes, mutant) == "changed function"
 

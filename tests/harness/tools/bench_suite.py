@@ -2,7 +2,7 @@
 
     python tests/harness/tools/bench_suite.py                   # this checkout, with the reference Raft
     python tests/harness/tools/bench_suite.py --beside FOLDER   # compare it with another checkout
-    python tests/harness/tools/bench_suite.py --tables          # the tables of docs/performance.md
+    python tests/harness/tools/bench_suite.py --tables          # tables for the parts and for long logs
 
 All figures are processor time, medians over several seeds. With a second checkout, the two take turns with each seed, so
 that other work on the machine affects both alike. The last column is the median of the ratios.
@@ -173,7 +173,7 @@ def median_cell(measure: Callable[[int], float], seeds: int) -> str:
 
 
 def print_tables(seeds: int) -> None:
-    """Print the tables of docs/performance.md: the parts with both Rafts, labgob, and trials with long logs."""
+    """Print tables: the parts with both Rafts, labgob, and trials with long logs."""
     reference, plain = Tree(HOME), Tree(HOME, PLAIN)
     for tree in (reference, plain):
         tree.warm_up()
@@ -195,7 +195,7 @@ def main() -> None:
     parser.add_argument("--beside", type=Path, help="another checkout; its figures come first")
     parser.add_argument("--seeds", type=int, default=15, help="of the cheap figures; the others take a third (15)")
     parser.add_argument("--grading", action="store_true", help="only grade; also possible beside a released version")
-    parser.add_argument("--tables", action="store_true", help="only print the tables of docs/performance.md")
+    parser.add_argument("--tables", action="store_true", help="only print tables for the parts and for long logs")
     options = parser.parse_args()
     homes = [options.beside.resolve()] if options.beside else []
     trees = [Tree(home) for home in (*homes, HOME)]

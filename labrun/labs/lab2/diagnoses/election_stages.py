@@ -142,6 +142,14 @@ def keeps_its_term(phase: LastPhase) -> Iterator[Finding]:
         yield new_election(phase)
 
 
+@detects("heartbeats pause", STALL)
+def keeps_its_command(phase: LastPhase) -> Iterator[Finding]:
+    """Without a fault of the network, the leader that has accepted the last command stays until it is applied."""
+    for took in phase.trial.accepted[-1:]:
+        if took.time > phase.calm and (took.term or 0) < phase.term and not phase.trial.put.get(took.index or 0):
+            yield new_election(phase)
+
+
 def new_election(phase: LastPhase) -> Finding:
     """Say how long the last candidate, or the one that a warning has named, had not heard its leader."""
     trial = phase.trial
@@ -152,9 +160,14 @@ def new_election(phase: LastPhase) -> Finding:
     said = f"server {sent.server} asked for votes at {time_of(sent)}"
     question = "does the leader keep sending heartbeats, does each reset the timer, and is the timeout much longer?"
     heard = [c for c, began in trial.received("append") if began.server == sent.server and began.time < sent.time]
+    granted = (began for call, began in trial.received("vote") if call.reply.votegranted)
+    votes = [began for began in granted if began.server == sent.server and began.time < sent.time]
     if (sent.server, sent.incarnation, trial.calls[sent.call].term - 1) in trial.leaders:
         said += ", although it led the term before"
         question = "does a leader ignore its election timer?"
+    elif votes and sent.time - votes[-1].time < REACTION_TIME:
+        said += f", {sent.time - votes[-1].time:.2f} s after it had granted a vote"
+        question = "does a granted vote reset the election timer?"
     elif heard:
         last = heard[-1].sent
         said += f", {sent.time - last.time:.2f} s after the last AppendEntries to it"

@@ -46,7 +46,7 @@ def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
     leader = phase.leader
     if leader and not phase.has_majority and not phase.newest:
         yield Finding(facts=recorded(phase, lambda of: of.role(leader)))
-    elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term], phase):
+    elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term, election_stages.keeps_its_command], phase):
         is_cause = found.observation and has_stalled(trial) and phase.has_majority
         yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
     elif leader:

@@ -196,13 +196,12 @@ class _Votes(_Method):
 
         If another unknown field names the candidate, True may mean "has voted", and that field for whom.
         """
-        others = [other for other in self.replies.unknown().values() if other is not column]
-        candidates = [self.senders[i] - self.facts.servers.start for i in self.answered]
-        early = (n for n, i in enumerate(self.answered) if self.args["term"][i] == self.args["term"][0])  # no log yet
-        first = next((n for n in early if self._is_first_request(self.calls[self.answered[n]])), None)
-        if first is not None and column[first] and not any(type(other[first]) is bool for other in others):
-            rivals = (other for other in others if other[first] == candidates[first] and not _is_constant(other))
-            return not any(rivals)
+        others, terms = [other for other in self.replies.unknown().values() if other is not column], self.args["term"]
+        for n, i in enumerate(self.answered):
+            if terms[i] == terms[0] and self._is_first_request(self.calls[i]):  # in the first term, all logs are empty
+                candidate = self.senders[i] - self.facts.servers.start
+                if column[n] and not any(type(other[n]) is bool or other[n] == candidate for other in others):
+                    return True
         return all(map(_is_constant, others)) and self._has_elected(column)
 
     def _is_first_request(self, call: Call) -> bool:

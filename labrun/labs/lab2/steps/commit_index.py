@@ -97,7 +97,11 @@ def _check_count(server: Instance, index: int, change: Change) -> Trouble | None
     if term not in has:
         if term in server.led or (server.roles and server.role.after(change) == server.roles.leader):
             return None  # it has just won, and matchIndex has its own invariant
-        return "follower commits", "above every LeaderCommit that it had received", "does only a leader count replicas?"
+        return (
+            "follower commits",
+            "above every LeaderCommit that it had received",
+            "does a follower commit only up to LeaderCommit, without counting replicas?",
+        )
     copies = 1 + sum(index <= each for each in has[term])
     if log and copies > n // 2:
         return (

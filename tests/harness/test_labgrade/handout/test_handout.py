@@ -129,7 +129,7 @@ def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
 
 def test_handout_pages_omit_staff_commands(tree: Path) -> None:
     assert {page.name for page in (tree / "docs").iterdir()} == {*DEFAULT_LAB.pages}
-    for page in (tree / "README.md", *(tree / "docs").iterdir()):
+    for page in (tree / "README.md", *tree.glob("docs/*.md")):
         text = page.read_text()
         for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--"):
             assert word not in text, page
@@ -192,13 +192,15 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
     syllabus = Syllabus()
     parts = syllabus.parts_until(last)
     names = syllabus.pages_of(parts)
-    pages = {name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names}
+    pages = {
+        name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names if ".md" in name
+    }
     pages["README.md"] = readme_of_project(syllabus, parts, Rules(), harness=True)
     others = [part for part in PARTS if part not in parts] + [
         f"{word} {number}" for number in "34" for word in ("lab", "Lab") if f"{number}A" not in parts
     ]
     for name, page in pages.items():
-        page = re.sub(r"(?sm)^## If you follow MIT's current pages.*?^## ", "", page)  # MIT calls part 2A 3A
+        page = re.sub(r".*MIT's current pages.*", "", page)  # MIT calls part 2A 3A
         assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
 
 
@@ -356,7 +358,7 @@ def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytes
     readme = (tree / "README.md").read_text()
     assert "(docs/kvraft.md)" in readme
     assert "For lab 3, hand in the folders `raft` and `kvraft`." in readme
-    for page in (tree / "docs").iterdir():
+    for page in tree.glob("docs/*.md"):
         for word in ("python -m labgrade", "myraft", "mykv", "on the reference", "<!--"):
             assert word not in page.read_text(), page
     (tree / "tests/test_3a.py").write_text("older\n")

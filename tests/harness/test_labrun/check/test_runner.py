@@ -478,7 +478,7 @@ def listed(scenarios: dict[str, list[dict[str, Any]]]) -> list[tuple[str, str, s
 
 
 def test_each_line_is_listed_once_in_its_earliest_part() -> None:
-    found = {"2A": (WAIT,), "2B": (VOTE, WAIT), "2C": (OTHER_VOTE, replace(VOTE, kind="another kind"))}
+    found = {"2A": (WAIT,), "2B": (VOTE, WAIT), "2C": (OTHER_VOTE, VOTE)}
     assert listed({part: [{"findings": findings}] for part, findings in found.items()}) == [
         ("2A", "warning", "my.py:30"),
         ("2B", "wrong step", "my.py:10"),
@@ -495,6 +495,7 @@ def test_failure_is_left_out_if_another_trial_shows_its_wrong_step() -> None:
 def test_warning_is_an_effect_only_after_a_harmful_step(has_effect: bool, entries: int) -> None:
     warned = {"warnings": ("an election",), "warning_kinds": ("needless election",)}
     assert len(listed({"2A": [warned | {"findings": (replace(VOTE, has_effect=has_effect),)}]})) == entries
+    assert len(listed({"2A": [warned | {"findings": (replace(VOTE, has_effect=has_effect),)}, warned]})) == 2
 
 
 def test_warning_never_hides_a_failure() -> None:

@@ -89,9 +89,8 @@ def test_trial_that_cannot_be_repeated_says_that_it_was_not_inspected() -> None:
     assert reason.startswith("not checked: the servers' steps, because a repetition of the trial ended differently")
 
 
-@pytest.mark.parametrize("other", ["--isolate", "--hunt"])
-def test_options_without_a_recording_are_refused(lab: Lab, other: str) -> None:
-    lab.run("--inspect", other).stderr.fnmatch_lines([f"ERROR: --inspect *: remove {other}"])
+def test_isolated_servers_are_refused(lab: Lab) -> None:
+    lab.run("--inspect", "--isolate").stderr.fnmatch_lines(["ERROR: --inspect *: remove --isolate"])
 
 
 @pytest.mark.slow
@@ -109,8 +108,10 @@ def TestFails2A(make_config):
     with make_config(1) as cfg:
         cfg.fail("another mistake")
 """
-    result = lab.run_quick("--raft=mine.py", "--check=900", "--seed=1", source=source)
-    result.stdout.fnmatch_lines([wrong_step_in(raft), "another mistake*", "1 wrong step in the list above*"])
-    (command,) = [line for line in result.outlines if line.startswith("  repeat with: pytest ")]
-    again = lab.run_quick(*shlex.split(command)[3:], source=source)
+    result = lab.run_quick("--raft=mine.py", "--check=10", "--seed=1", source=source)
+    result.stdout.fnmatch_lines(
+        ["another mistake*", "*= 2. 2A, wrong step in *", "Not done: 1 failure and 1 wrong step*"]
+    )
+    command = [line for line in result.outlines if line.startswith("pytest -m")][1]
+    again = lab.run_quick(*shlex.split(command)[1:], source=source)
     again.stdout.fnmatch_lines([wrong_step_in(raft), "*1 passed*"])

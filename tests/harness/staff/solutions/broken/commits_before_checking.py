@@ -7,6 +7,7 @@ Part: 2B
 Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 65%
+Cause: commits another entry
 Cause: different commands
 """
 

@@ -8,6 +8,7 @@ Caught by: TestFollowerFailure2B: N committed but no majority
 Caught by: TestFailNoAgree2B: N committed but no majority
 Caught by: TestLeaderFailure2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
+Cause: commits without a majority
 Cause: commits too early
 Cause: applies too early
 """

@@ -7,6 +7,7 @@ Part: 2B
 Caught by: TestFailNoAgree2B: N committed but no majority
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
+Cause: follower commits
 Cause: applies too early
 Cause: leader lacks a committed entry
 """

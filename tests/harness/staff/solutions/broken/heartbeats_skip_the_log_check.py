@@ -8,6 +8,7 @@ Caught by: TestRejoin2B: apply error: commit index=N server=N N != server=N N
 Caught by: TestFailAgree2B: one(N) failed to reach agreement
 Caught by: TestBackup2B: apply error: commit index=N server=N N != server=N N
 Rate: 95%
+Cause: commits another entry
 Cause: entries refused
 Cause: different commands
 """

@@ -182,7 +182,7 @@ VARIANTS = {
         "            if reply.Success:\n                self.commitIndex = max(self.commitIndex, min(args.LeaderCommit, self.lastIndex()))\n"
         "                self.applying.notify()\n",
         "TestRejoin2B",
-        r"commit no further than the last entry that a message compares or brings\?",
+        r"commit at most the request's last entry\?",
     ),
 }  # fmt: skip
 

@@ -184,6 +184,8 @@ FLAG = {
     SAYS: "self.saved >= prev + len(args.Entries)",
     READS: "max(self.matchIndex[peer], args.PrevLogIndex + len(args.Entries) if reply.MatchIndex else 0)",
 }
+ADVANCES = "                self.advanceCommitIndex()"
+COUNTS_SUCCESSES = {ADVANCES: f"                self.matchIndex[peer] = self.nextIndex[peer] - 1\n{ADVANCES}"}
 UNKNOWN_MEANING = (
     "not checked: saving before a reply, and votes for older logs, because the meaning of MatchIndex in successful "
     "replies is unknown; --inspect and --check look at the saved logs instead"
@@ -211,8 +213,7 @@ def test_reply_must_not_say_that_more_is_saved(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("design", LAZY_DESIGNS)
 def test_leader_must_not_count_more_than_is_saved(tmp_path: Path, design: str) -> None:
-    counts_successes = {"                self.advanceCommitIndex()": "                self.matchIndex[peer] = self.nextIndex[peer] - 1\n                self.advanceCommitIndex()"}  # fmt: skip
-    raft = write_raft(tmp_path, changed(GROUP_COMMIT, LAZY_DESIGNS[design][0], counts_successes))
+    raft = write_raft(tmp_path, changed(GROUP_COMMIT, LAZY_DESIGNS[design][0], COUNTS_SUCCESSES))
     assert "commits an unsaved entry" in observe_trial(raft, "TestPersist12C", 1).rules
 
 
@@ -240,6 +241,33 @@ def test_invariants_apply_to_a_raft_that_counts_from_0(tmp_path: Path, edits: li
     findings = inspected(write_raft(tmp_path, changed(PLAIN, *edits)), "TestPersist32C").findings
     assert len(findings) == len(texts)
     assert all(text in finding.text for text, finding in zip(texts, findings, strict=True))
+
+
+@pytest.mark.parametrize("design", ["the number of unsaved entries", "a flag"])
+@pytest.mark.parametrize("is_correct", [True, False])
+def test_saved_logs_decide_if_the_meaning_of_a_reply_is_unknown(tmp_path: Path, design: str, is_correct: bool) -> None:
+    write_raft(tmp_path, PLAIN, "_plain.py")
+    source = changed(GROUP_COMMIT, LAZY_DESIGNS[design][0], {} if is_correct else COUNTS_SUCCESSES)
+    findings = inspected(write_raft(tmp_path, source), "TestPersist32C").findings
+    assert ["was counted for the commit" in finding.text for finding in findings] == [True] * (not is_correct)
+
+
+def test_reply_to_a_heartbeat_may_leave_an_index_empty(tmp_path: Path) -> None:
+    edits = replying("MatchIndex", "args.PrevLogIndex + len(args.Entries) if args.Entries else 0")
+    assert (
+        "entry not saved"
+        in observe_trial(write_raft(tmp_path, changed(PLAIN, edits, SAVES_LATE)), "TestPersist12C", 1).rules
+    )
+
+
+def test_only_boolean_of_a_vote_is_its_answer(tmp_path: Path) -> None:
+    handler = "    def RequestVote(self, args, reply):\n"
+    voter = {
+        "    VoteGranted: ": "    Voter: int = 0\n    VoteGranted: ",
+        handler: f"{handler}        reply.Voter = self.me\n",
+    }
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, voter, {"VoteGranted": "Ok"})), "TestBasicAgree2B", 1)
+    assert (run.monitor.broken, run.monitor.unchecked) == ([], [])
 
 
 # --- the term in a refusal ---

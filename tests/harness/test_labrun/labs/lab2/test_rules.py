@@ -1004,7 +1004,7 @@ def test_inherited_entries_are_read_like_those_of_isolated_servers() -> None:
 
 
 def test_missing_message_field_is_reported_once(trial: FakeTrial) -> None:
-    reply = make_dataclass("VoteReply", [("Term", int, 0), ("Yes", bool, False)])
+    reply = make_dataclass("VoteReply", [("Term", int, 0), ("Yes", bool, False), ("Busy", bool, False)])
     for candidate in (0, 1, 0):
         trial.call(candidate, 2, RequestVoteArgs(5, candidate), reply(5, True))
     assert not trial.broken
@@ -1014,7 +1014,7 @@ def test_missing_message_field_is_reported_once(trial: FakeTrial) -> None:
 
 
 def test_voted_may_mean_a_vote_for_another_server(trial: FakeTrial) -> None:
-    reply = make_dataclass("VoteReply", [("Term", int, 0), ("Voted", bool, False)])
+    reply = make_dataclass("VoteReply", [("Term", int, 0), ("Voted", bool, False), ("For", int, 0)])
     for candidate in (0, 1):
         trial.call(candidate, 2, RequestVoteArgs(5, candidate), reply(5, True))
     assert not trial.broken

@@ -1,0 +1,85 @@
+"""Tests of hunts with --inspect: the invariants name the line of a rare mistake, and accuse no correct Raft."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from labrun.command_line.options import Amount
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Pattern
+from labrun.hunt.search import Hunt
+from labrun.labs.lab2.hunt import extensions, patterns
+from labrun.labs.lab2.hunt.plan import RaftPlan
+from support.changes import REFERENCE, changed, write_raft
+from support.rare_mistakes import MISTAKES, STYLES
+from support.solutions import solutions
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+HEARS_LEADER = "            prev, entries = args.PrevLogIndex, args.Entries\n"
+COMMITS_FIRST = "            self.commitIndex = max(self.commitIndex, min(args.LeaderCommit, self.lastIndex()))\n"
+NO_RESET = {"            self.resetElectionTimer()\n            index, term": "            index, term"}
+
+CASES = {  # by symptom: the edits of the reference Raft, the part, the pattern and the number of servers
+    "commits an older entry": (MISTAKES["old entry"].edits["reference"], "2B", patterns.two_lost_leaders, 3),
+    "commits without a majority": (MISTAKES["half of the copies"].edits["reference"], "2B", patterns.minority, 4),
+    "follower commits": ({"min(args.LeaderCommit, lastNew)": "lastNew"}, "2B", patterns.minority, 5),
+    "commits another entry": (
+        {HEARS_LEADER: f"{COMMITS_FIRST}            self.applying.notify()\n{HEARS_LEADER}"},
+        "2C",
+        patterns.snapshot_after_conflict,
+        3,
+    ),
+    "keeps a conflict": (
+        MISTAKES["conflict after a snapshot"].edits["reference"],
+        "2D",
+        patterns.snapshot_over_conflict,
+        3,
+    ),
+}
+
+
+def symptoms(raft, part, steps, servers=3, extend=lambda rng, steps: steps, seeds=8):
+    target = Target(solutions(raft), part)
+    for seed in range(seeds):
+        scenario = target.plan.from_pattern(Random(seed), Pattern(steps, (servers,)))
+        scenario = replace(scenario, steps=tuple(extend(Random(seed), scenario.steps)))
+        yield from execute(target, scenario, seed, depth="steps").symptoms
+
+
+@pytest.mark.parametrize("kind", CASES)
+def test_scenario_shows_the_wrong_step(tmp_path, kind):
+    edits, *hunt = CASES[kind]
+    raft = write_raft(tmp_path, changed(REFERENCE, edits))
+    assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, *hunt))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("extend", extensions.EXTENSIONS)
+def test_correct_raft_has_no_symptom(tmp_path, style, extend):
+    raft = write_raft(tmp_path, STYLES[style])
+    assert [found for _, *hunt in CASES.values() for found in symptoms(raft, *hunt, extend, seeds=1)] == []
+
+
+@pytest.mark.slow
+def test_follower_that_gets_only_snapshots_must_reset_its_timer(tmp_path):
+    raft = write_raft(tmp_path, changed(REFERENCE, NO_RESET))
+    assert "needless election: " in symptoms(raft, "2D", lambda rng: (), 3, extensions.one_kind_of_request, seeds=20)
+
+
+@pytest.mark.parametrize(("extended_rules", "is_extended"), [("all", True), ("count", False)])
+def test_policy_keeps_its_scenarios_unless_it_counts_all_rules(monkeypatch, extended_rules, is_extended):
+    extended = []
+    monkeypatch.setattr(RaftPlan, "extend", lambda plan, rng, scenario: extended.append(1) or scenario)
+    Hunt(Target(solutions(), "2A", extended_rules=extended_rules), 1, Amount(scenarios=6)).run()
+    assert bool(extended) == is_extended
+
+
+@pytest.mark.slow
+def test_hunt_lists_a_wrong_step_and_passes(lab):
+    lab.solution(changed(REFERENCE, MISTAKES["candidate stays"].edits["reference"]), "my.py")
+    result = lab.run("-m2A", "--hunt=8x", "--inspect", "--raft=my.py", "--seed=1")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["wrong step at my.py:*: * stayed a candidate *"])
