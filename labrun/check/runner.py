@@ -154,10 +154,10 @@ class Runner:
 
     def _add(self, job: Job, outcome: Outcome) -> None:
         results, key = self.results, (job.check.name, outcome.key, job.scenario)
-        known = len(results.mistakes(self.parts))
+        known = len(results.findings)
         if outcome.scenario or not (job.check == HUNT and job.scenario):  # a repeated scenario is no hunt
             results.add(job.part, job.check, outcome)
-        if len(results.mistakes(self.parts)) > known:
+        if any(new in results.mistakes(self.parts) for new in results.findings[known:]):
             self.planner.note_new_mistake(job.part)
         if job.is_repetition:
             results.to_repeat = [f for f in results.to_repeat if (f.check, f.record.key, f.scenario) != key]

@@ -15,8 +15,8 @@ Trouble = tuple[str, str, str]  # the kind of a wrong step, the end of its sente
 
 
 def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
-    if server.history.calls_other_methods or server.state.recording.since:
-        return  # the server may know more than the recorded messages say
+    if server.may_know_more:
+        return
     for edit in server.commit.edits:
         change, index = edit.change, min(edit.after or 0, server.completed(server.commit, edit.change) or 0)
         if index <= (edit.before or 0):
@@ -69,7 +69,8 @@ def _check_entry(server: Instance, index: int, change: Change) -> Trouble | None
     leader, of_leader = leader_with_log(server, server.terms_at(change)[-1], change)
     if not (log and later and of_leader) or index <= max(log.first, later.first, of_leader.first):
         return None
-    if None in (own := log.term(index), other := of_leader.term(index)) or not other != own == later.term(index):
+    own, other = log.term(index), of_leader.term(index)
+    if None in (own, other) or own == other or own != later.term(index):
         return None
     return (
         "commits another entry",
@@ -89,9 +90,8 @@ def _check_count(server: Instance, index: int, change: Change) -> Trouble | None
     for term, indices in has.items():
         highest = indices[-(n // 2)]
         last_term = log.term(int(min(highest, log.last))) if log else None
-        if index <= highest and (
-            last_term in (None, term) or (index <= indices[0] and term == terms[-1] == server.term.after(change))
-        ):
+        is_everywhere = index <= indices[0] and term == server.term.after(change)
+        if is_everywhere or (index <= highest and last_term in (None, term)):
             return None
     term = server.term.after(change)
     if term not in has:

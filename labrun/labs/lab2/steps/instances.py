@@ -131,6 +131,16 @@ class Instance:
         return found
 
     @functools.cached_property
+    def may_know_more(self) -> bool:
+        """Whether it may have learned something from messages that were not recorded, or that the lab cannot read."""
+        history = self.history
+        answered = (call for call in self.sent if call.kind == "append" and call.delivered)
+        is_unread = any(call.args.last is None or call.reply.success is None for call in answered)
+        return (
+            is_unread or history.calls_other_methods or history.counts_from_snapshots or self.state.recording.since > 0
+        )
+
+    @functools.cached_property
     def received(self) -> list[RaftCall]:
         """The different requests that have reached any incarnation of its server, each at its first arrival."""
         arrivals = {c.began.number: c for c in self.history.calls.values() if c.began and c.sent.to == self.me}

@@ -19,8 +19,8 @@ def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
 
     A committed index is harmless, so a leader may begin with one. It may reset an item until it first calls that peer.
     """
-    if server.history.calls_other_methods or server.state.recording.since:
-        return  # the server may know more than the recorded replies say
+    if server.may_know_more:
+        return
     first_calls = {(call.term, call.sent.to): call.sent for call in reversed(server.sent) if not call.asks_for_vote}
     for (term, peer), sent in first_calls.items():
         if peer != server.me and server.term.at(sent) == term and term in server.candidacies:

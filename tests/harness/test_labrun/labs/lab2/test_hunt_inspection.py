@@ -83,3 +83,12 @@ def test_hunt_lists_a_wrong_step_and_passes(lab):
     result = lab.run("-m2A", "--hunt=8x", "--inspect", "--raft=my.py", "--seed=1")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["wrong step at my.py:*: * stayed a candidate *"])
+
+
+def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
+    edits = {
+        "Success: bool = False": 'Answer: str = ""',
+        "Success = True": 'Answer = "yes"',
+        "reply.Success": "reply.Answer",
+    }
+    assert list(symptoms(write_raft(tmp_path, changed(REFERENCE, edits)), "2B", patterns.minority, 5, seeds=1)) == []
