@@ -309,7 +309,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
             f"{100 * g.hunt_cost:g}% of the part's points"
         )
         if g.extended_rules != "all":
-            said.append("This hunt does not check the servers' duties")
+            said.append("This hunt has no liveness checks")
     if g.late_penalty:
         said.append(f"A late submission loses {100 * g.late_penalty:g}% of its points")
     seconds = "real time" if g.mode == "real" else "processor time"

@@ -215,7 +215,7 @@ class GradesFolder:
             if known.get(name) != value:
                 raise GradingError(
                     f"{self.out} has the results of another grading ({name} was {known.get(name)!r}, not {value!r}): "
-                    "give another --out, or remove it"
+                    "give another --out, or remove that folder"
                 )
         return known
 

@@ -142,7 +142,7 @@ class Screen:
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
             if self.is_wrong and not any(e.has_lost for e in every):
-                yield "the mistakes below have cost no points so far"
+                yield "the mistakes below have cost no points so far: the grader forgives such trials"
 
     # --- below the table ---
 

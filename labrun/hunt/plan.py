@@ -99,6 +99,7 @@ class Plan(ABC):
     """How a lab hunts in one of its parts."""
 
     inspects_every: ClassVar[int] = 1  # --inspect records one of so many scenarios
+    min_round: ClassVar[int] = 1  # scenarios in a hunt that ends after one round of the patterns
 
     part: str
     config: Mapping[str, int | bool] = field(default_factory=dict)  # more arguments of make_config

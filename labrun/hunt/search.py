@@ -136,7 +136,8 @@ class Hunt:
 
     def _is_over(self) -> bool:
         is_round_over = self._patterns.is_first_round_over and self._boundaries.is_first_round_over
-        return self.left <= 0 or (self.amount.is_one_round and is_round_over and self.scenarios > 0)
+        has_enough = self.scenarios >= self.target.plan.min_round
+        return self.left <= 0 or (self.amount.is_one_round and is_round_over and has_enough)
 
     def try_scenario(self, scenario: Scenario, seed: int, number: int = 0) -> Found | None:
         """Run a scenario. `number` is 0 for one that failed in an earlier hunt."""

@@ -250,7 +250,8 @@ class HuntRunner(ItemRunner):
         return self._stack_of_error() or self._rest_of_message()
 
     def _command(self, scenarios: int) -> str:
-        """Return the command that repeats the hunt up to a scenario."""
+        """Return the command that repeats the hunt up to a scenario; 0 stands for the saved one."""
+        scenarios = scenarios or self.hunt.amount.scenarios or 1
         return repeat_command(self.item.config, replace(self.settings, hunt=Amount(scenarios=scenarios)), self.node)
 
     def _progress(self, hunt: Hunt) -> None:
@@ -276,7 +277,7 @@ class HuntRunner(ItemRunner):
     def record(self, error: BaseException | None) -> Record:
         record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
         if found:
-            return record.changed(story=self._as_test(found.outcome), repeat=self._command(max(1, found.number)))
+            return record.changed(story=self._as_test(found.outcome), repeat=self._command(found.number))
         if self.hunt.scenarios:
             return record.changed(
                 unchecked=(*map(shown, self._target.habits.unchecked), *self.uninspected), broken=(), broken_rules=()

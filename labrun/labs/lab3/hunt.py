@@ -43,6 +43,7 @@ class ServicePlan(RaftPlan):
 
     run_class = ServiceRun
     inspects_every = 8  # the invariants are mostly about the Raft, and the clients make a recording long
+    min_round = 40  # the long tests may leave --check no time for a second hunt
 
     of_raft: RaftPlan  # the plan of the part that has the same kinds of messages
 

@@ -147,6 +147,7 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     result = lab.run(*found[-1].record.repeat.split()[1:], *options)
     result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
     assert found[-1].record.code in result.stdout.str()
+    assert found[-1].record.repeat in result.outlines
 
 
 # The trial says where it runs, and then waits for its end.

@@ -103,7 +103,7 @@ def test_question_is_shown_beside_facts(lab):
     raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
     result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
     result.stdout.fnmatch_lines(
-        ["*: does it check the log and remove conflicts *?*", "* s  server ?  * put entry 2 on applyCh *"]
+        ["*: does it check the log and remove conflicts *?*", "* s  server ?  commitIndex: 1 -> 2 *"]
     )
 
 
