@@ -148,7 +148,7 @@ def test_check_runs_each_saved_scenario(lab: Lab) -> None:
     for seed in (7, 8, 9):
         Path(f"test_scenario_{seed}.py").write_text(SCENARIO.format(seed=seed))
     done = run_module("pytest", ".", RAFT, "--check=900", "-n1")
-    assert "first finding: test_scenario_8.py::TestHunt2A in virtual time" in done.stdout
+    assert "failure in test_scenario_8.py::TestHunt2A in virtual time" in done.stdout
     assert done.stdout.splitlines()[-1].startswith("pytest test_scenario_8.py::TestHunt2A ")
 
 

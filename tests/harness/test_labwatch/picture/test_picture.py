@@ -159,8 +159,8 @@ def test_election_lists_granted_refused_and_missing_votes():
 
 
 def test_vote_in_an_unknown_field_is_not_a_refusal():
-    fake = PictureTrial(unsent={"Raft.RequestVote": [{}, {"Agreed": False}]})
-    fake.answers(fake.sends(0, 1, "RequestVote", Term=2, CandidateId=0), Term=2, Agreed=True)
+    fake = PictureTrial(unsent={"Raft.RequestVote": [{}, {"Agreed": 0}]})
+    fake.answers(fake.sends(0, 1, "RequestVote", Term=2, CandidateId=0), Term=2, Agreed=7)
     trial = fake.data()
     assert [m.answer for m in trial.messages] == [""]
     [election] = trial.narration.picture_data()["elections"]

@@ -35,7 +35,7 @@ class RequestVoteReply:
 @dataclass
 class OtherReply:
     Term: int = 0
-    Agreed: bool = False
+    Agreed: int = 0
 
 
 @dataclass
@@ -198,7 +198,7 @@ def test_lines_are_printable_and_fit_the_width(servers: int) -> None:
         trial.journal.printed(1, text)
         trial.journal.noted(text)
         trial.journal.died(0, text, text, text)
-        trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, True))
+        trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, 7))
         trial.journal.took(0, 1, text, (1, 1, True))
     for width in (60, 80, 133):
         for line in columns(trial.journal, width=width):
@@ -248,8 +248,8 @@ def test_last_option_shows_lines_before_first_broken_rule(trial: ColumnTrial) ->
 
 
 def test_reply_with_unknown_field_is_shown_unchanged(trial: ColumnTrial) -> None:
-    trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, True))
-    assert "asks for votes -> 1: (Term=1, Agreed=True)" in re.sub(r"[|\s]+", " ", " ".join(trial.lines()))
+    trial.call(0, 1, RequestVoteArgs(1), OtherReply(1, 7))
+    assert "asks for votes -> 1: (Term=1, Agreed=7)" in re.sub(r"[|\s]+", " ", " ".join(trial.lines()))
 
 
 def test_index_in_unknown_field_is_omitted(trial: ColumnTrial) -> None:
