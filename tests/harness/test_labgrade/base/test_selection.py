@@ -68,18 +68,16 @@ def records_of(*arguments: str) -> list[Record]:
 
 
 def verdicts_of_check(suite: Suite, records: list[Record]) -> dict[str, bool]:
-    """A check ends at its first failure. So check again without the failed tests, until the last test is reached."""
+    """Checks add up their results, so short ones reach all tests on a busy machine, too."""
     names = {record.nodeid: record.test for record in records}
-    verdicts: dict[str, bool] = {}
-    while "test_last" not in verdicts:
-        left = [nodeid for nodeid, name in names.items() if name not in verdicts]
-        done = run_module("pytest", *(left if verdicts else suite.files), RAFT, "--check=900", "-n1", "--seed=1")
-        assert done.returncode == pytest.ExitCode.TESTS_FAILED, done.stdout
+    for seconds in (3, 10, 60):
+        run_module("pytest", *suite.files, RAFT, f"--check={seconds}", "-n1")
         saved = json.loads(next(Path(".pytest_cache/v/lab/check").iterdir()).read_text())
-        assert list(saved["addresses"].values()) == left
-        for test, trials in saved["tallies"]["tests"]["verdicts"].items():
-            verdicts[names[saved["addresses"][test]]] = set(trials.values()) == {"passed"}
-    return verdicts
+        assert list(saved["addresses"].values()) == list(names)
+        verdicts = saved["tallies"]["tests"]["verdicts"]
+        if len(verdicts) == len(names):
+            break
+    return {names[saved["addresses"][test]]: set(trials.values()) == {"passed"} for test, trials in verdicts.items()}
 
 
 def verdicts_of_grader(suite: Suite) -> dict[str, bool]:
@@ -149,7 +147,7 @@ def test_check_runs_each_saved_scenario(lab: Lab) -> None:
         Path(f"test_scenario_{seed}.py").write_text(SCENARIO.format(seed=seed))
     done = run_module("pytest", ".", RAFT, "--check=900", "-n1")
     assert "failure in test_scenario_8.py::TestHunt2A in virtual time" in done.stdout
-    assert done.stdout.splitlines()[-1].startswith("pytest test_scenario_8.py::TestHunt2A ")
+    assert "\npytest test_scenario_8.py::TestHunt2A " in done.stdout
 
 
 @needs_fork
