@@ -194,7 +194,7 @@ def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
 def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     service = SERVICES / "waits_for_ever.py"
     result = lab.run("-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service)
-    result.stdout.fnmatch_lines(["*has not returned", "*; its threads are", "*server * in KVServer.commit, *"])
+    result.stdout.fnmatch_lines(["*has not returned", "*the threads at the end:*", "*server * in KVServer.commit, *"])
 
 
 @pytest.mark.slow
