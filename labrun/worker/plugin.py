@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Generator, Sequence
 from pathlib import Path
 from typing import Any
@@ -75,6 +76,7 @@ class _Worker:
         self._folder = folder
         self._task = Task.read(folder)
         self._has_report = report_folder(config) is not None
+        self._modules: set[str] = set()  # of the collected tests
         self._keys: dict[pytest.Item, Key] = {}
         self._warnings: list[str] = []  # of the running trial
         self._ending: Outcome | Skip | None = None
@@ -97,6 +99,14 @@ class _Worker:
     def _write(self, ending: Outcome | Skip) -> None:
         with (self._folder / OUTCOMES).open("ab") as file:
             file.write(msgspec.json.encode(ending) + b"\n")
+
+    def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
+        self._modules.add(metafunc.module.__name__)
+
+    def pytest_unconfigure(self) -> None:
+        """Let the next job import the tests again. Their markers keep their ids, which pytest would escape twice."""
+        for name in self._modules:
+            sys.modules.pop(name, None)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
