@@ -46,7 +46,7 @@ class Suite(NamedTuple):
 
 
 def write_random_suite(rng: random.Random) -> Suite:
-    """Write two files in which few names occur many times. The last test fails, so that every check ends."""
+    """Write two files in which few names occur many times. At least the last test fails."""
     files, verdicts = ["test_a.py", "test_b.py"], [True]
     for file in files:
         sources = [MARKED]

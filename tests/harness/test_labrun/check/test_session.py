@@ -132,6 +132,16 @@ def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert
 
 
 @pytest.mark.slow
+def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
+    cases = r'@pytest.mark.parametrize("n", [1], ids=["\xe9"])'
+    Path("test_id.py").write_text(f"{MARKED}{cases}\ndef TestId2A(make_config, n):\n    make_config(1).end()\n")
+    test = r"TestId2A[\xe9]"
+    for seed in (1, 2):
+        with closing(ended(Job(Part("2A", (test,)), TESTS, (Key(test, seed),), 1.0), workers, "test_id.py")) as running:
+            assert [outcome.record.passed for outcome in running.new_outcomes()] == [True]
+
+
+@pytest.mark.slow
 def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: Lab, workers: Workers) -> None:
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
