@@ -86,8 +86,15 @@ def one_for_each_mistake(findings: Sequence[Finding]) -> list[Finding]:
     """
     kept: list[Finding] = []
     known: list[Finding] = []
-    for finding in sorted(findings, key=lambda f: (f.level == "warning", not f.record.code, not f.stands_alone)):
+    for finding in sorted(findings, key=_rank):
         if not any(earlier.explains(finding) for earlier in known):
             kept.append(finding)
         known.append(finding)
     return [finding for finding in findings if finding in kept]
+
+
+def _rank(finding: Finding) -> tuple[bool, ...]:
+    """Sort the best explanations first. A failure that only refers to another test has no ranked facts."""
+    record = finding.record
+    only_refers = finding.level == "failure" and bool(record.facts) and not record.fact_ranks
+    return finding.level == "warning", not record.code, not finding.stands_alone, only_refers

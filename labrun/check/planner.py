@@ -14,6 +14,7 @@ import statistics
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from labrun.check.checks import HUNT, ISOLATED, REAL, STEPS, TESTS, Check, Part
 from labrun.check.jobs import Job
@@ -30,8 +31,11 @@ REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has ru
 MIN_TELLING = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
 MARGIN = 1.5  # by this factor, trials may take longer than their estimates
 
-Trial = tuple[Part, Check, str]
-"""A test in one check."""
+
+class Trial(NamedTuple):
+    part: Part
+    check: Check
+    test: str
 
 
 @dataclass
@@ -75,8 +79,8 @@ class Planner:
         """
         possible = self._possible(part, check)
         untried = [test for test in possible if not self.results.trials(check, test)]
-        if check == TESTS and self.results.failures_of_first_test(part) == 1 and part.is_whole:
-            return [*possible[:1], *untried]  # a second failure shows that the part is not written yet
+        if check == TESTS and self.results.may_be_unwritten(part) and not self.results.is_unwritten(part):
+            return [*(test for test in possible if test == part.tests[0]), *untried]
         if check.name != REAL.name:
             return untried
         graded = [test for test in untried if self._is_graded(check, test)]
@@ -92,19 +96,19 @@ class Planner:
     def _due_trials(self) -> list[Trial]:
         """Return the trials in virtual time that the first round still lacks, whether they have begun or not."""
         virtual = [check for check in self.checks if check.weight]
-        return [(part, check, test) for part in self.parts for check in virtual for test in self._due(part, check)]
+        return [Trial(part, check, test) for part in self.parts for check in virtual for test in self._due(part, check)]
 
     def _first_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
         """Plan a job of the first round. Long trials come last, because short ones find more in a second."""
         running = self._running()
-        costs = {trial: self._cost(*trial) for trial in self._due_trials() if not running[trial[1:]]}
+        costs = {trial: self._cost(*trial) for trial in self._due_trials() if not running[trial.check, trial.test]}
         ready = [trial for trial in costs if self._can_begin(*trial, time_left)]
-        long = [trial for trial in ready if trial[1].waits_for_tests and costs[trial] > MAX_JOB]
+        long = [trial for trial in ready if trial.check.waits_for_tests and costs[trial] > MAX_JOB]
         long.sort(key=costs.__getitem__)
         if long and self._is_urgent(costs[long[-1]], sum(costs.values()), time_left):
             return self._job_from(long[-1:], time_left)
         for check in checks:
-            trials = [trial for trial in ready if trial[1] == check and trial not in long]
+            trials = [trial for trial in ready if trial.check == check and trial not in long]
             if check.waits_for_tests:
                 trials.sort(key=costs.__getitem__)
             if trials:
@@ -199,7 +203,7 @@ class Planner:
         for part in self.parts:
             is_ready = not self.untried(part, TESTS) and not any(running[check, test] for test in part.tests)
             for test in self._due(part, check):
-                if not running[check, test] if self._is_graded(check, test) else is_ready:
+                if is_ready or (self._is_graded(check, test) and not running[check, test]):
                     yield part, test
 
     def _optional_on_real_threads(self, check: Check) -> list[tuple[Part, str]]:

@@ -62,7 +62,7 @@ class Results:
     def add(self, part: Part, check: Check, outcome: Outcome) -> None:
         """Add a trial, a hunt, or a scenario of a hunt that goes on."""
         record = outcome.record
-        if record.cause != "load" and not (outcome.scenarios or record.story):  # a hunt has reported its scenarios
+        if record.cause != "load" and not self._is_reported(part, outcome):
             known = {finding.key for finding in self.findings}
             self.findings += [finding for finding in findings_of(outcome, part, check) if finding.key not in known]
         self.recorded.setdefault(part.name, {}).update(outcome.recorded)
@@ -76,6 +76,11 @@ class Results:
             effort.failures += outcome.failures
             self._add_limits(part, outcome)
 
+    def _is_reported(self, part: Part, outcome: Outcome) -> bool:
+        """A hunt has reported its scenarios one by one. That lacks a failure that did not occur in the repetition."""
+        has_failure = any((f.part, f.check, f.level) == (part.name, HUNT.name, "failure") for f in self.findings)
+        return bool(outcome.scenarios or outcome.record.story) and (outcome.record.passed or has_failure)
+
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
         """Note what a trial or a hunt could not check, and what has slowed it down."""
         unchecked = [*self.unchecked_rules.get(part.name, ()), *outcome.record.unchecked]
@@ -87,13 +92,17 @@ class Results:
         if outcome.polling and outcome.polling.speedup > (self.polling.speedup if self.polling else 0):
             self.polling = outcome.polling
 
-    def failures_of_first_test(self, part: Part) -> int:
-        """Count the failures of a part's first test, unless it has ever passed its own checks."""
+    def may_be_unwritten(self, part: Part) -> bool:
+        """Whether a part's first test has failed its own checks in all trials so far."""
         trials = self.tally(TESTS).count(part.tests[0], failures=["failure"])
-        return trials.failed if trials.failed == trials.known else 0
+        return part.is_whole and trials.failed == trials.known > 0
 
     def is_unwritten(self, part: Part) -> bool:
-        return self.failures_of_first_test(part) >= FAILURES_OF_UNWRITTEN and part.is_whole
+        """Only new seeds count, because a seed that has failed before may show a rare mistake."""
+        if not self.may_be_unwritten(part):
+            return False
+        new_seeds = range(self.first_seed, self.effort(TESTS, part.tests[0]).next_seed)
+        return self.tally(TESTS).count(part.tests[0], new_seeds).failed >= FAILURES_OF_UNWRITTEN
 
     def reached(self, parts: Sequence[Part]) -> Sequence[Part]:
         """Return the parts up to the first one that is not written yet. The later ones build on it."""

@@ -101,7 +101,7 @@ class Screen:
     def _trials(self, part: Part, check: Check) -> int:
         return sum(self.runner.results.trials(check, test) for test in part.tests_of(check))
 
-    def _cell(self, part: Part, check: Check, *, is_narrow: bool = False) -> str:
+    def _cell(self, part: Part, check: Check, *, is_narrow: bool) -> str:
         """The number of trials or scenarios, as in "40" or "40 (3 failed)"; in a narrow table "3/40"."""
         failed = sum(self.runner.results.tally(check).count(test).failed for test in part.tests_of(check))
         failed = max(failed, sum(self.runner.results.effort(check, test).failures for test in part.tests_of(check)))
@@ -141,7 +141,11 @@ class Screen:
                 yield f"not run yet, and worth {worth:g} more points: {tests}"
             if unhunted := [part for part, e in zip(parts, every, strict=True) if e.lacks_hunt]:
                 yield f"the grader's hunt may cost points in {', '.join(unhunted)}; it has not run yet"
-            if self.is_wrong and not any(e.has_lost for e in every):
+            hunts = self.runner.results.tally(HUNT)
+            failed = [f.record.test for f in self.mistakes if (f.check, f.level) == (HUNT.name, "failure")]
+            if policy.hunt_cost and not all(hunts.count(test).failed for test in failed):
+                yield "a saved scenario still fails, which may cost points in the grader's hunt"
+            elif self.is_wrong and not any(e.has_lost for e in every):
                 yield "the mistakes below have cost no points so far: the grader forgives such trials"
 
     # --- below the table ---

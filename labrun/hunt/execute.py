@@ -126,8 +126,8 @@ def _symptoms(trial: ScenarioTrial, outcome: Outcome, error: Exception | None) -
     """A warning is another symptom after a harmful step than without one, because it may be an effect."""
     from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
 
-    steps = inspect_trial(trial, LabTest(), error).findings if trial.recording else ()
-    found = [f"{step.certainty}: {step.kind} at {step.place}" for step in steps]
+    steps, unchecked = inspect_trial(trial, LabTest(), error) if trial.recording else ((), ())
+    found = [*(f"{step.certainty}: {step.kind} at {step.place}" for step in steps), *unchecked]
     if error is not None:
         return [*found, f"{trial.test}, {symptom_of(error)}: {explain(trial, (), error).mistake}"]
     cause = next((step.kind for step in steps if step.has_effect), "")

@@ -14,7 +14,7 @@ FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, unti
 
 @dataclass
 class Tries:
-    """The scenarios that have followed a pattern without a change."""
+    """The scenarios that have followed all steps of a pattern, perhaps with longer or further faults."""
 
     count: int = 0
     is_reached: bool = False  # whether one of them has reached the pattern's situation

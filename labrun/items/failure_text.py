@@ -23,8 +23,9 @@ Section = tuple[str, str]  # title and text
 
 def explanation_of(record: Record) -> list[Section]:
     causes = [text for cause in record.causes if (text := _without_message(cause, record))]
-    if record.code:
-        causes.insert(1, f"    {record.code}")
+    if record.code:  # it follows the cause that names its place
+        place = record.code.partition(" | ")[0]
+        causes.insert(next((n for n, cause in enumerate(causes, 1) if place in cause), 1), f"    {record.code}")
     facts = [
         f"{fact}\n    {code}" if code and not record.code.endswith(f":{code}") else fact
         for fact, code in zip_longest(record.facts, record.fact_code)

@@ -129,10 +129,9 @@ class HuntRunner(ItemRunner):
         finally:
             self._clear_progress()
             hunt = self.hunt
-            self.print_line(
-                f"  {counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second; "
-                f"{hunt.cpu:.1f} s of processor time"
-            )
+            if hunt.scenarios:
+                speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
+                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             if not self._report_scenario:
                 self._saved.save(found.outcome)
@@ -218,14 +217,12 @@ class HuntRunner(ItemRunner):
                 hunt.try_scenario(saved.scenario, saved.seed)
             return hunt.found
         for saved in saved_scenarios:
-            found = hunt.try_scenario(saved.scenario, saved.seed)
-            if found or not (hunt.warned or self.findings):
-                verdict = "fails again" if found else "passes now"
-                verdict = "fails again" if found else "passes now"
-                self.print_line(f"  the scenario that failed in the last hunt {verdict}")
-            if found:
+            if found := hunt.try_scenario(saved.scenario, saved.seed):
+                self.print_line("  the scenario that failed in the last hunt fails again")
                 return found if saved.is_shrunk else hunt.run()
             self._saved.note_pass(saved)  # not at the end of the hunt, when another process may have saved a new one
+        if hunt.last and not (hunt.warned or self.findings):
+            self.print_line("  the scenario that failed in the last hunt passes now")
         return hunt.run()
 
     def _inspect_scenario(self, outcome: Outcome, number: int) -> None:

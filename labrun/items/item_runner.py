@@ -177,7 +177,8 @@ class ItemRunner(ABC):
         from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
 
         run = self.execution
-        self.findings, self.uninspected = inspect_trial(run, test, error)
+        self.findings, unchecked = inspect_trial(run, test, error)
+        self.uninspected = unchecked or self.uninspected  # a hunt inspects several trials
         if run.findings.wake_ups and not self.polling:
             self.polling = find_polling(run.findings.wake_ups, run.solutions.owns, run.source())
             if self.polling:
@@ -412,7 +413,10 @@ class LabTestRunner(ItemRunner):
             return found
         self._cancel_timeout()
         trials = self._virtual_trials(self.execution.solutions)
-        return with_facts_of_similar(found, error, self._lab_test(), trials)
+        try:
+            return with_facts_of_similar(found, error, self._lab_test(), trials)
+        except (pytest.fail.Exception, pytest.skip.Exception):  # the test has taken another path in virtual time
+            return found
 
     def _may_try_virtual_time(self, error: BaseException) -> bool:
         """Simulating a flood of messages or a busy loop would take long, and a deadlock has its lines already."""

@@ -37,9 +37,9 @@ def fit_failure(record: Record, text: str, width: int, height: int) -> LastScree
     ranks = dict(zip(record.facts, record.fact_ranks, strict=False))  # records of earlier releases have none
     facts = sorted(record.facts, key=lambda fact: ranks.get(fact, 0))
     code = dict(zip(record.facts, record.fact_code, strict=False))
-    kept = {*record.causes[:1], *facts[:1], record.repeat}
+    kept = {*record.causes[:1], record.code, *facts[:1], record.repeat}
     lines = [code.get(fact, "") for fact in facts]
-    for more in (record.code, *lines[:1], *facts[1:3], *record.causes[1:], *facts[3:], *lines[1:]):
+    for more in (*lines[:1], *facts[1:3], *record.causes[1:], *facts[3:], *lines[1:]):
         if room_beside({*kept, more}) >= least:
             kept.add(more)
     omitted = {*record.causes, *facts} - kept

@@ -82,9 +82,11 @@ class WorldTrial(TrialRun):
 
     def _ending(self, failure: Exception | None) -> str:
         """Describe how a run ended. Equal runs have equal descriptions, without the addresses of objects."""
-        message = re.sub(r"0x[0-9a-f]+|\b[0-9a-f]{5,}\b", "...", message_of(failure)) if failure else ""
         figures = f", after {self.trial.figures}" if self.trial else ""
-        return f"{cause_of(failure)}: {message}{figures}" if failure else f"a pass{figures}"
+        if failure is None:
+            return f"a pass{figures}"
+        message = re.sub(r"0x[0-9a-f]+|\b[0-9a-f]{5,}\b", "...", message_of(failure))
+        return f"{cause_of(failure)}: {message}{figures}"
 
 
 def failure_of(trial: TrialRun, test: LabTest) -> Exception | None:

@@ -65,7 +65,7 @@ class WaitRecorder:
         drop_copies(own[0])
         name = f"{owner} {stack[-1].function}" if owner else thread.name
         text = self._called_text(own[0], stack[0])
-        return Wait(name, thread.ident, stack, call, text, owner, blocked.since - self._origin, blocked.is_timed)
+        return Wait(name, stack, call, text, owner, blocked.since - self._origin, blocked.is_timed)
 
     def _split(self, frame: FrameType | None) -> tuple[list[FrameType], FrameType | None]:
         """Return the solution's frames of a stack, and the frame that the innermost one has called."""

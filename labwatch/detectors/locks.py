@@ -190,7 +190,7 @@ def _facts_of(blockage: Blockage) -> Iterator[Fact]:
 def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
     def wait_of(thread: ThreadFacts) -> Wait:
         stack = (trial.source.line(place.file, place.line, place.function) for place in thread.stack)
-        return Wait(thread.name, thread.ident, tuple(stack), thread.call)
+        return Wait(thread.name, tuple(stack), thread.call)
 
     threads = trial.evidence.threads
     for holder in threads:

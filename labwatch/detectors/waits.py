@@ -89,7 +89,7 @@ def waits_for_signals(trial: AnyTrial) -> list[Wait]:
         ]
     line = trial.evidence.source.line
     return [
-        Wait(thread.name, 0, stack, thread.call, owner=Owner("server", thread.server, 0))
+        Wait(thread.name, stack, thread.call, owner=Owner("server", thread.server, 0))
         for thread in trial.evidence.threads
         if thread.server is not None and thread.call.partition(".")[0] in SIGNALS
         if (stack := tuple(line(at.file, at.line, at.function.rpartition(".")[2]) for at in thread.stack))

@@ -152,7 +152,6 @@ class Wait:
     """One wait of a thread of the solution."""
 
     name: str  # of the thread, such as "server 2 ticker"
-    ident: int
     stack: tuple[Line, ...]  # the solution's lines, innermost first
     call: str  # the function of a library or of the harness that the innermost line has called, or ""
     text: str = ""  # the same function as the line writes it, such as "applyCh.put"

@@ -103,7 +103,8 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     raft.write_text(raft.read_text() + "\n")
     (lab.pytester.path / "out/results.json").unlink()
     second = run_pytest(lab, *common[:-1], "2")
-    second.stdout.fnmatch_lines(["  the scenario that failed in the last hunt fails again", "  0 scenarios in *"])
+    second.stdout.fnmatch_lines(["  the scenario that failed in the last hunt fails again"])
+    second.stdout.no_fnmatch_line("* scenarios in *")
 
     raft.write_text((REPOSITORY / "raft/raft.py").read_text())
     command = ("-m", "2A", "--hunt", "3x", "--raft", "my.py")

@@ -28,7 +28,6 @@ class Leadership:
     server: int
     term: int
     last: float = 0.0  # s, when the last one was sent
-    commit: int = 0  # its highest LeaderCommit
     successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and the acknowledged index
 
 
@@ -138,7 +137,7 @@ class History(Cluster):
             if call.args.term is None or call.sent.to == server:
                 continue
             leader = found.setdefault((server, term), Leadership(server, term))
-            leader.last, leader.commit = call.sent.time, max(leader.commit, call.commit)
+            leader.last = call.sent.time
             if call.yes and call.delivered:
                 leader.successes.append((call.delivered.time, call.sent.to, call.acknowledged))
         return list(found.values())

@@ -86,8 +86,8 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
         index, term = call.args.lastincludedindex, call.args.lastincludedterm
         if not (index and term and old.first < index <= old.last and index <= new.first <= index + 1):
             continue
-        if index == old.last and not _refuses_later(server, call):  # the item may only stand for the snapshot
-            continue
+        if index == old.last and not _uses_kept_term(server, call, old.term(index)):
+            continue  # the item may only stand for the snapshot
         conflicts = old.term(index) != term and (index, term) in {(e.index, e.term) for e in server.history.accepted}
         if conflicts and (server.completed(server.log, edit.change) or new).term(old.last) == old.term(old.last):
             return WrongStep(
@@ -102,9 +102,13 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
     return None
 
 
-def _refuses_later(server: Instance, snapshot: RaftCall) -> bool:
-    """Whether a server refuses the entries that follow a snapshot which it has installed."""
-    wanted = snapshot.term, snapshot.args.lastincludedindex, snapshot.args.lastincludedterm
+def _uses_kept_term(server: Instance, snapshot: RaftCall, kept_term: object) -> bool:
+    """Whether a server asks for votes with the replaced entry's term, or refuses the entries after the snapshot."""
+    index = snapshot.args.lastincludedindex
+    votes = (call.args for call in server.sent if call.kind == "vote" and call.term > snapshot.term)
+    if any((args.lastlogindex, args.lastlogterm) == (index, kept_term) for args in votes):
+        return True
+    wanted = snapshot.term, index, snapshot.args.lastincludedterm
     later = (call for call, began, _ in server.handled if snapshot.ended and began.number > snapshot.ended.number)
     answers = [
         call.reply.success for call in later if (call.reply.term, call.previous, call.args.prevlogterm) == wanted

@@ -498,6 +498,19 @@ def test_warning_is_an_effect_only_after_a_harmful_step(has_effect: bool, entrie
     assert len(listed({"2A": [warned | {"findings": (replace(VOTE, has_effect=has_effect),)}, warned]})) == 2
 
 
+def test_failure_with_facts_stands_for_one_that_only_refers_to_it() -> None:
+    facts = {"TestY2A": {"facts": ("this looks like TestZ2A",)}, "TestZ2A": {"facts": ("a fact",), "fact_ranks": (0,)}}
+    screen = Machine(lambda check, test, seed: TWO_VOTES | facts[test] if test in facts else {}).check(30)
+    assert [finding.record.test for finding in screen.mistakes] == ["TestZ2A"]
+
+
+def test_failed_hunt_is_listed_even_if_the_repetition_of_its_scenario_passes() -> None:
+    results = Results("version", 1)
+    results.add(PARTS[0], HUNT, Outcome(record_of("TestHunt2A"), scenario=4))
+    results.add(PARTS[0], HUNT, Outcome(record_of("TestHunt2A", cause="lab"), scenarios=50, failures=1))
+    assert "Not done: 1 failure" in text_of(Machine(results=results).check(30))
+
+
 def test_warning_never_hides_a_failure() -> None:
     scenarios = [{"findings": (replace(WAIT, kind="two votes"),)}, TWO_VOTES]
     assert ("2A", "failure", "my.py:5") in listed({"2A": scenarios})
@@ -563,6 +576,13 @@ def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
     assert ("Done" in text, "FAILED" in text) == (is_repaired, not is_repaired)
 
 
+@pytest.mark.parametrize("is_written", [True, False])
+def test_only_new_seeds_show_that_a_part_is_not_written(is_written: bool) -> None:
+    rare = [Key("TestX2A", 7000), Key("TestX2A", 9000)]
+    machine = Machine(lambda check, *key: {} if is_written and tuple(key) not in rare else {"cause": "lab"})
+    assert ("not run" in text_of(machine.check(last_failures=rare))) != is_written
+
+
 def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt() -> None:
     first = Machine(scenarios=lambda job: [{"findings": (VOTE,)}] * (job.first_seed == 2), parts=PARTS[:1])
     assert first.check(40).is_wrong
@@ -605,6 +625,15 @@ def test_harmless_finding_does_not_hide_a_failure_with_isolated_servers() -> Non
 def test_harmless_finding_does_not_hide_a_hunt_that_costs_points(cost: float, points: int) -> None:
     machine = Machine(lambda *_: {"cause": "paper"}, policy=replace(POLICY, hunt_cost=cost))
     assert f"estimate: {points} of 90" in text_of(machine.check())
+
+
+def test_saved_scenario_that_fails_again_is_not_called_forgiven() -> None:
+    first = Machine(fails("hunt", "TestHunt2A"))
+    first.check(30)
+    second = Machine(results=reloaded(first.results, "another"), policy=replace(POLICY, hunt_cost=0.2))
+    second.scenarios = lambda job: [{"cause": "lab"}] * job.is_repetition
+    text = text_of(second.check())
+    assert ("a saved scenario still fails" in text, "forgives" in text) == (True, False)
 
 
 def test_finding_that_costs_no_points_says_so() -> None:

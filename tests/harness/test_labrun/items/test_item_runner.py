@@ -55,6 +55,12 @@ def test_different_failure_in_virtual_time_gives_no_facts(lab):
     assert "another run" not in run(lab, RAISES_IN_REAL_TIME)
 
 
+@pytest.mark.parametrize("ending", ["fail", "skip"])
+def test_ending_that_only_virtual_time_reaches_leaves_the_failure_alone(lab, ending):
+    body = f"import time; cfg.fail('on real threads') if time.time() > 1.5e9 else pytest.{ending}('in virtual time')"
+    lab.run_quick(source=TESTS.replace("cfg.checkOneLeader()", body)).assert_outcomes(failed=2)
+
+
 @pytest.mark.slow
 @needs_fork
 def test_isolated_solution_stays_out_of_the_judges_process(lab):

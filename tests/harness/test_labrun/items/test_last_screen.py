@@ -166,3 +166,9 @@ def test_wrap_keeps_words_units_and_commands_whole() -> None:
     assert wrap("see /a/long/path/raft.py:7", 10) == ["see", "  /a/long/path/raft.py:7"]
     command = "    repeat with: pytest -m 2A --seed 1"
     assert wrap(command, 10) == [command]
+
+
+def test_faulty_line_follows_its_cause_and_stays_on_a_tiny_screen() -> None:
+    record = failure(causes=("the Raft makes the difference", "see my.py:3"), code="my.py:3 | x = 1")
+    assert fit_failure(record, "it broke", 80, 24).sections[0][1].endswith("see my.py:3\n    my.py:3 | x = 1")
+    assert record.code in fit_failure(record, "it broke", 80, 4).sections[0][1]

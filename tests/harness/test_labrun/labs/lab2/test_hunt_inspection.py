@@ -55,12 +55,37 @@ def test_scenario_shows_the_wrong_step(tmp_path, kind):
     assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, *hunt))
 
 
+def snapshot_over_last_entry(rng):
+    """Like snapshot_over_conflict, but the deposed leader's log ends where the snapshot ends."""
+    steps = patterns.snapshot_over_conflict(rng)
+    return [step._replace(commands=9) if step.commands == 15 else step for step in steps]
+
+
+def test_vote_request_shows_that_the_item_for_a_snapshot_has_kept_its_old_term(tmp_path):
+    edits = {"{index: Entry(term)}": "{index: self.log.get(index, Entry(term))}"}
+    raft = write_raft(tmp_path, changed(STYLES["conditions"], edits))
+    assert any(found.startswith("proved: keeps a conflict") for found in symptoms(raft, "2D", snapshot_over_last_entry))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize("extend", extensions.EXTENSIONS)
 def test_correct_raft_has_no_symptom(tmp_path, style, extend):
     raft = write_raft(tmp_path, STYLES[style])
     assert [found for _, *hunt in CASES.values() for found in symptoms(raft, *hunt, extend, seeds=1)] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pattern", [patterns.old_leader, patterns.forgotten_term])
+def test_event_loop_that_polls_and_slices_its_log_has_no_symptom(tmp_path, pattern):
+    """Without a lock, a restart or a snapshot seems to be one step with the requests that follow it."""
+    edits = {
+        "max(0.0, due - time.monotonic())": "0.01",
+        "[Entry(term), *(self.entries(index + 1, self.last() + 1) if known else [])]": (
+            "self.entries(index, self.last() + 1) if known else [Entry(term)]"
+        ),
+    }
+    assert list(symptoms(write_raft(tmp_path, changed(STYLES["events"], edits)), "2D", pattern)) == []
 
 
 @pytest.mark.slow
@@ -92,3 +117,9 @@ def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
         "reply.Success": "reply.Answer",
     }
     assert list(symptoms(write_raft(tmp_path, changed(REFERENCE, edits)), "2B", patterns.minority, 5, seeds=1)) == []
+
+
+def test_scenario_whose_inspection_breaks_does_not_look_clean(monkeypatch, tmp_path):
+    monkeypatch.setattr("labrun.labs.lab2.steps.INVARIANTS", [lambda server: 1 / 0])
+    (found,) = symptoms(write_raft(tmp_path, REFERENCE), "2B", patterns.minority, seeds=1)
+    assert found.startswith("not checked: the servers' steps, because of an internal error")
