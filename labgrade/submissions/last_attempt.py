@@ -155,9 +155,13 @@ def _solutions(uploads: Sequence[HandedInFile], first: Piece, by_old_rules: bool
             try:
                 copy_submission([HandedInFile(path, file.name._replace(file=file.own_name))], copy)
                 held = {piece: copy.folder.find(piece) for piece in found}
+                named = [piece for piece in found if not piece.is_one_file and piece.entry_files[0] == copy.only_file]
+                loose = [piece for piece in named if piece in copy.folder.pieces_in(copy.only_file)]
             except (Refused, TooMuchSource):  # it may be the last attempt, so an older one must not be graded instead
                 found[first].append(Candidate(path, (file,), f"unreadable {path.name}", label))
                 continue
+            for piece in loose:  # its main file stands for a piece that was uploaded file by file
+                found[piece].append(Candidate(path, (file,), copy.digest(), label))
             for piece in (piece for piece in found if held[piece].is_own):
                 main = held[piece].candidates[0]
                 digest = hashlib.sha256((copy.root / main).read_bytes()).hexdigest()

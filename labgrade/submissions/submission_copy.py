@@ -130,6 +130,9 @@ def _unpack_others(copy: Copy) -> None:
     label, todo = copy.label, sorted(filter(ARCHIVE.search, copy.files))
     for name in todo:  # the list grows meanwhile
         folder = ARCHIVE.sub("", name)
+        has_rival = any(Path(other).name == copy.piece.usual_files[0] for other in copy.files)
+        if has_rival and Path(folder).name == copy.piece.package:  # raft.zip must not win as raft/raft.py
+            folder += "_unpacked"
         while os.path.lexists(copy.root / folder):
             folder += "_unpacked"
         with open(copy.root / name, "rb") as file:

@@ -140,9 +140,12 @@ class Folder:
         if named := self._named_in_settings(piece, own, base):
             return Found(named, named[0], named, is_own=True)
         in_order = sorted(own or everything, key=lambda name: ([*places, name].index(name), name.count("/"), name))
-        distinct: dict[str, str] = {}
+        distinct: dict[object, str] = {}
         for name in in_order:
-            distinct.setdefault(self.digest(piece, name), name)
+            if own or name in doubtful:
+                distinct.setdefault(self.digest(piece, name), name)
+            else:  # a skeleton with the student's name in a comment is still that skeleton
+                distinct.setdefault(tuple(self.parsed(file).outline for file in _entry_files(piece, name)), name)
         candidates = list(distinct.values())
         usual = [name for name in candidates if name in places]
         if usual:  # its modules are no rivals

@@ -62,9 +62,7 @@ def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
     if last.yes is False and (has_data or last.previous is not None):
         return _refusals(phase, appends or [last], facts)
     if not phase.wanted or (has_data and not (trial.counts_from_one() and trial.has_field("append", "entries"))):
-        return Finding(
-            facts=facts
-        )  # the leader has no command, or its messages have other indices than Start
+        return Finding(facts=facts)  # the leader has no command, or its messages have other indices than Start
     found = Finding(
         f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "
         + (f"ended at index {last.last}" if has_data else "had no entries, like all others"),
