@@ -34,6 +34,7 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
     stored = read_manifest(old, manifest)
     before, version = dict(stored["files"]), str(stored["lab"])
     files = [str(path.relative_to(new)) for path in sorted(new.rglob("*")) if path.is_file()]
+    new_manifest = read_manifest(new, manifest)
     updated, removed, kept = [], [], []
     for name in files:
         now = digest_of(old / name) if (old / name).is_file() else None
@@ -54,8 +55,10 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
             (old / name).unlink()
             removed.append(name)
             _remove_empty_folders((old / name).parent)
+        elif name.startswith("tests/test_") and (old / name).is_file():  # the next update must keep its helpers, too
+            new_manifest["files"][name] = before[name]
     # Last, because the old one is needed to repeat an interrupted update
-    replace_file(old / manifest, (new / manifest).read_bytes())
+    replace_file(old / manifest, json.dumps(new_manifest, indent=1).encode())
     changes = {"updated": updated, "removed": removed, "changed by the student, so the new version is in": kept}
     lines = [f"{what}: {listed(names)}" for what, names in changes.items() if names]
     if "pyproject.toml" in updated:

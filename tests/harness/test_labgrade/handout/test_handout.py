@@ -424,3 +424,16 @@ def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(t
     (student / handout.MANIFEST).write_text(json.dumps(manifest))
     own.write_bytes(b"# second edition\r\n")
     assert Handout(tests=[own], harness=False).update(student)[1:] == ["updated: tests/test_own.py"]
+
+
+@pytest.mark.slow
+def test_updates_keep_the_helper_of_a_course_test_that_the_student_has_changed(tmp_path: Path) -> None:
+    source, tree = "import helper\ndef TestMine2A(make_config): pass\n", tmp_path / "lab"
+    (tmp_path / "test_mine.py").write_text(source)
+    (tmp_path / "helper.py").write_text("SERVERS = 3\n")
+    Handout(part="2A", tests=[tmp_path / "test_mine.py"]).make(tree)
+    (tree / "tests/test_mine.py").write_text(f"{source}print(1)\n")
+    for part in ("2B", "2C"):
+        Handout(part=part).update(tree)
+    assert (tree / "tests/helper.py").exists()
+    assert (tree / "tests/test_mine.py").read_text().endswith("print(1)\n")
