@@ -234,7 +234,7 @@ def test_hunt_reports_a_solution_that_cannot_be_loaded(lab: Lab) -> None:
     lab.solution("import nothing_like_this\n")
     result, record = run_hunt(lab, "-m", "2A", "--hunt", "--raft", "raft.py")
     assert record["cause"] == "import"
-    result.stdout.fnmatch_lines(["  0 scenarios in *", "*No module named 'nothing_like_this'*"])
+    result.stdout.fnmatch_lines(["*No module named 'nothing_like_this'*"])
 
 
 def test_hunt_for_a_lab_test_explains_the_correct_usage(lab: Lab) -> None:

@@ -143,5 +143,6 @@ def test_choice_of_an_earlier_release_keeps_its_score_until_regrade(course, tmp_
 
     assert "changed" not in course.run("return", "out") + course.grade() + course.grade("--trials", "2")
     assert course.scores() == {"ada": 0}
-    course.run("regrade", "out", "ada")
+    assert "raft_unpacked/raft.py" in course.run("regrade", "out", "ada")
+    course.run("regrade", "out", "ada", "--file", "raft_unpacked/raft.py")
     assert course.scores() == {"ada": 10}
