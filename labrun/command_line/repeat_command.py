@@ -31,7 +31,7 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
     if get_option(config, "--paper-rules") == "fail" and "--paper" not in (*words, *omitted):
         words += ["--paper"]  # which students' handouts of all releases know
-    if settings.hunt and settings.extended_rules != "all":  # the checks of duties lead a hunt to other scenarios
+    if settings.hunt and settings.is_graded:  # a policy's hunt has other scenarios
         words += ["--extended-rules", settings.extended_rules]
     if config.getini("trials") not in ("", "1") and not settings.hunt:
         words += ["--trials", "1"]

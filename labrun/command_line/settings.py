@@ -71,6 +71,7 @@ class Settings:
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
+    is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
 
     @property
     def solution(self) -> Solution:
@@ -221,6 +222,7 @@ def _read(config: pytest.Config) -> Settings:
         race_share=None if not race else RACE_SHARE if share is None else share,
         paper_rules="fail" if paper or hunt else paper_rules,
         extended_rules=get_option(config, "--extended-rules") or "all",
+        is_graded=get_option(config, "--extended-rules") is not None,
         isolate=isolate,
         columns=bool(get_option(config, "--columns")),
         hunt=hunt,

@@ -46,6 +46,7 @@ class Target:
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
     extended_rules: ExtendedRules = "all"
+    is_graded: bool = False  # a policy's hunt keeps its scenarios in later releases, and so its points
 
     @property
     def test(self) -> str:

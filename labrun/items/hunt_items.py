@@ -108,7 +108,7 @@ class HuntRunner(ItemRunner):
         super().__init__(item, node, get_settings(item.config))
         s = self.settings
         solutions = s.solutions.of(lab_of_part(node.part))
-        self._target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules)
+        self._target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules, s.is_graded)
         self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self.hunt.inspect = self._inspect_scenario if s.inspect else None
         self._report_scenario = item.config.stash.get(REPORT_SCENARIO, None)
