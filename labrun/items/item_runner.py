@@ -10,12 +10,13 @@ Import this module only when lab tests run, because it imports the lab, the simu
 
 from __future__ import annotations
 
+import inspect
 import warnings
 from abc import ABC, abstractmethod
 from bdb import BdbQuit
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -127,7 +128,7 @@ class ItemRunner(ABC):
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
         """Complete pytest's report of the item's setup, call or teardown. The call's report describes the trial."""
         report.sections = [(title, cut(text, MAX_OUTPUT)) for title, text in report.sections]
-        if report.when != "call" or (report.skipped and not hasattr(report, "wasxfail")):
+        if report.when != "call" or report.skipped:
             return
         error = call.excinfo.value if call.excinfo else None
         record = self.record(error).changed(elapsed=round(report.duration, 3))
@@ -224,6 +225,8 @@ class LabTestRunner(ItemRunner):
         solutions = run_settings.solutions.of(lab_of_test(item.path, item.originalname, [self.node.part]))
         self.execution = self._make_execution(solutions, run_settings, self.print_line)
         self._explanation: Explanation | None = None  # of the failure, if it is known before the report
+        self._is_in_test = False  # whether a report of the call belongs to a subtest
+        self._subtest_error: BaseException | None = None  # the first one
 
     def _make_execution(self, solutions: Solutions, s: Settings, out: Callable[[str], None]) -> TrialRun:
         what = solutions, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
@@ -265,6 +268,8 @@ class LabTestRunner(ItemRunner):
             self.caught_warnings = ()
 
     def run(self) -> None:
+        if not _runs_when_called(self.item.obj):
+            pytest.fail("a lab test must be a plain function: remove `async` and `yield`", pytrace=False)
         try:
             with warnings.catch_warnings(record=True) as caught:
                 while not self._run_and_check():
@@ -287,12 +292,12 @@ class LabTestRunner(ItemRunner):
         """Run the test. If it passes, print which of the paper's rules were broken. Return False to run it again."""
         may_repeat = self._may_repeat()
         try:
-            self.execution.run(self._lab_test())
+            self._run_test()
         except Exception as e:
             if isinstance(e, TooBusy) and may_repeat:
                 self._prepare_repetition()
                 return False
-            if not _is_debugger_exit(e):
+            if not _is_debugger_exit(e) and e is not self._subtest_error:
                 self._inspect(e)
                 self._examine_failure(e)
             raise
@@ -307,6 +312,22 @@ class LabTestRunner(ItemRunner):
             warn_of_grading(self.item, self.execution)
         self._inspect(None)
         return True
+
+    def _run_test(self) -> None:
+        """Run the test for the user to see. Raises what the test raises, or else what its first failed subtest has."""
+        self._is_in_test = True
+        try:
+            self.execution.run(self._lab_test(is_hidden=False))
+        finally:
+            self._is_in_test = False
+        if self._subtest_error is not None:
+            raise self._subtest_error
+
+    def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
+        if not self._is_in_test:
+            super().report(report, call)
+        elif report.failed and call.excinfo and self._subtest_error is None:
+            self._subtest_error = call.excinfo.value
 
     def _may_repeat(self) -> bool:
         """--check and the grader repeat trials themselves, and the servers that a fixture makes cannot start again."""
@@ -364,9 +385,11 @@ class LabTestRunner(ItemRunner):
         for kind, warning in rules.warnings.items():
             self.warn(kind, warning, counts=rules.counts(kind))
 
-    def _lab_test(self) -> LabTest:
+    def _lab_test(self, *, is_hidden: bool = True) -> LabTest:
         fixtures = pytest_internals.fixture_arguments(self.item)
         others = {name: value for name, value in fixtures.items() if name != FIXTURE}
+        if is_hidden and "subtests" in others:
+            others["subtests"] = _HiddenSubtests()
         return LabTest(
             lambda make_config: self.item.obj(**others, **({FIXTURE: make_config} if FIXTURE in fixtures else {})),
             others,
@@ -437,6 +460,19 @@ class LabTestRunner(ItemRunner):
         s.watch, s.picture = (), False
         for first in range(s.seeds.first, s.seeds.first + TRIALS):
             yield self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
+
+
+class _HiddenSubtests:
+    """Replaces the fixture `subtests` in a hidden run, because pytest would report each subtest again."""
+
+    def test(self, *args: Any, **kwargs: Any) -> AbstractContextManager[None]:
+        return suppress(Exception, pytest.fail.Exception, pytest.skip.Exception)
+
+
+def _runs_when_called(test: Callable[..., object]) -> bool:
+    """Whether a call executes the test's body. Otherwise the test would pass without running."""
+    lazy_kinds = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
+    return not any(is_lazy(test) for is_lazy in lazy_kinds)
 
 
 def _is_first_failure(item: pytest.Item) -> bool:

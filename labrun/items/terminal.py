@@ -32,7 +32,6 @@ from labrun.items.substitute_record import add_substitute_record
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.mistakes import Mistakes
 from labrun.record import Kind, Record
-from labrun.trial_id import Key
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -52,7 +51,7 @@ class Terminal:
         self._selected = SelectedTrials(Selection())
         self._selections: list[Selection] = []  # that the workers of xdist have sent
         self._failure_texts = FailureTexts()
-        self._undecided: dict[Key, pytest.TestReport] = {}  # passes with `--dist each`: another worker may fail
+        self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
@@ -151,6 +150,8 @@ class Terminal:
             add_substitute_record(self.config, report, self._selected.by_nodeid[report.nodeid])
         record: Record | None = getattr(report, "lab", None)
         if record is None:
+            if report.when == "teardown" and self.config.getoption("dist", "no") != "each":
+                self._report_pass(report.nodeid)
             return (yield)
         is_news = self._selected.is_news(record)
         if is_news:
@@ -162,13 +163,21 @@ class Terminal:
             self._show_trial(report, record)
 
     def _count(self, report: pytest.TestReport, record: Record) -> None:
-        """Keep a trial's record, and add it to the files of `--report`."""
-        self._undecided.pop(record.key, None)
-        if self.report and record.passed and self.config.getoption("dist", "no") == "each":
-            self._undecided[record.key] = report
+        """Keep a trial's record, and add it to the files of `--report`.
+
+        A pass has to wait, because the teardown may fail, or with `--dist each` the same trial in another worker.
+        """
+        self._undecided.pop(report.nodeid, None)
+        if self.report and record.passed:
+            self._undecided[report.nodeid] = report
         elif self.report:
             record = self.report.add(report, record)
         self._selected.add(record)
+
+    def _report_pass(self, nodeid: str) -> None:
+        report = self._undecided.pop(nodeid, None)
+        if self.report and report:
+            self.report.add(report, report.lab)
 
     def _show_trial(self, report: pytest.TestReport, record: Record) -> None:
         """Print the lines of a single run. With --no-summary, also print the first failed trial of each kind."""
@@ -202,9 +211,8 @@ class Terminal:
         return colour_columns(sections) if reporter and reporter.hasmarkup else sections
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if self.report:
-            for report in self._undecided.values():
-                self.report.add(report, report.lab)
+        for nodeid in list(self._undecided):
+            self._report_pass(nodeid)
         if self.records:
             save_seeds(self.config, get_settings(self.config).seeds, self._selected.trials, self.records)
         elif not session.testscollected:  # also if pytest has refused a marker such as 3C

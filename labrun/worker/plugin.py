@@ -158,12 +158,17 @@ class _Worker:
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
         key = self._keys[item]
-        if hasattr(report, "wasxfail"):
+        if report.when == "teardown":
+            vars(report).pop("lab", None)  # a fixture's error must not cost points
+            if report.failed and call.excinfo and self._has_passed():
+                self._ending = Skip(key, f"has an error in its teardown: {message_of(call.excinfo.value)}")
+        elif hasattr(report, "wasxfail"):
             self._ending = Skip(key, EXPECTS_FAILURE)
-        elif report.skipped and call.excinfo:
-            self._ending = Skip(key, f"is skipped: {shown(str(call.excinfo.value))}")
-        elif report.when == "teardown" and call.excinfo and self._has_passed():
-            self._ending = Skip(key, f"has an error in its teardown: {message_of(call.excinfo.value)}")
+        elif report.passed and self._ending == Skip(key, EXPECTS_FAILURE):
+            pass  # a subtest has failed as expected
+        elif report.skipped:
+            reason = str(call.excinfo.value) if call.excinfo else report.longreprtext
+            self._ending = self._ending or Skip(key, f"is skipped: {shown(reason)}")
         elif hasattr(report, "lab"):
             self._ending = _outcome_of(report.lab.changed(test=key.test), getattr(report, "lab_message", ""), item)
         return report
