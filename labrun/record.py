@@ -122,6 +122,7 @@ class Record:
     code: str = ""  # the line that the first of the `causes` blames, as "FILE:LINE | CODE"
     fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
     fact_seed: int | None = None  # if the `facts` come from another run, in virtual time: its seed
+    excused: tuple[str, ...] = ()  # the messages of the failures that a busy machine has excused in this trial
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

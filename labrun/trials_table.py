@@ -93,9 +93,22 @@ def repeat_lines(records: Sequence[Record]) -> list[str]:
         if others:
             lines.append("    likely the same mistake:")
             lines += [f"      {kind[0].test}: {share(kind)}" for kind in others]
+    lines += excused_lines(records)
     if repeated := sum(r.busy_runs > 0 for r in records):
         lines.append(f"{repeated} of {len(records)} trials ran again, because the machine was too busy to judge them")
     if unjudged := sum(r.cause == "load" for r in records):
         trials = counted(len(records), "trial")
         lines.append(f"the machine was too busy to judge {unjudged} of {trials}: {LOAD_REMEDY}")
     return lines
+
+
+def excused_lines(records: Iterable[Record]) -> list[str]:
+    """Return a line for each kind of failure that a busy machine has excused."""
+    kinds: dict[Kind, dict[int, str]] = {}  # the messages by seed
+    for record in records:
+        for message in record.excused:
+            kinds.setdefault(Kind.of(record.test, "load", message), {}).setdefault(record.seed, message)
+    return [
+        f"not counted, because the machine was busy: {kind.test}, {shown_seeds(messages)}: {messages[min(messages)]}"
+        for kind, messages in kinds.items()
+    ]

@@ -168,7 +168,9 @@ class Config(shared.Config, RaftGroup):
                     self._note(f"checkOneLeader: {leader} of {states}")
                     check.result = f"server {leader} leads term {max(leaders)}"
                     return leader
-            self.fail("expected one leader, got none", f"connected servers said (term, leader) {states}")
+            self.fail(
+                "expected one leader, got none", f"connected servers said (term, leader) {states}", kind="no leader"
+            )
 
     def checkTerms(self) -> int:
         """Check that all connected servers are in the same term. Return the term, or -1 if no server is connected."""
@@ -292,7 +294,9 @@ class Config(shared.Config, RaftGroup):
             facts = (
                 f"server {leader} accepted it at index {index}; {self._applied_facts(index)}; wanted {expectedServers}"
             )
-        self.fail(f"one({describe_command(cmd)}) failed to reach agreement", facts)
+        self.fail(
+            f"one({describe_command(cmd)}) failed to reach agreement", facts, kind="no agreement" if retry else ""
+        )
 
     def _applied_facts(self, index: int) -> str:
         return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"

@@ -321,14 +321,17 @@ def _grade_test(
         failures=failures,
         isolated_passed=counts.further_passed,
         isolated_trials=counts.further,
-        warnings=_count_warnings(
-            [(*r.warnings, *(f"(costs no points) {x}" for x in r.remarks)) for r in records if r.passed]
-        ),
+        warnings=_count_warnings([_warnings_of(r) for r in records if r.passed]),
         loads=graded.loads(test),
         broken=sum(bool(r.broken) for r in records),
         unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),
         part=part,
     )
+
+
+def _warnings_of(record: Record) -> tuple[str, ...]:
+    excused = (f"an earlier run failed while the machine was busy: {message}" for message in record.excused)
+    return *record.warnings, *(f"(costs no points) {remark}" for remark in (*record.remarks, *excused))
 
 
 def _why_not_run(graded_class: GradedClass) -> str:

@@ -110,12 +110,17 @@ class Graded:
         return TrialCounts(wanted, wanted - whole.known, whole.passed, further, further_passed, g.scoring.share(whole))
 
     def records(self) -> dict[Stage, dict[Key, Record]]:
-        """Read the records of the submission's trials. The first record of a trial counts."""
-        found: dict[Stage, dict[Key, Record]] = defaultdict(dict)
+        """Read the first verdict of each of the submission's trials, with the failures that were excused before it."""
+        verdicts: dict[Stage, dict[Key, Record]] = defaultdict(dict)
+        excused: dict[tuple[Stage, Key], tuple[str, ...]] = defaultdict(tuple)
         for plan, record in self._read():
-            if record.cause != "load":
-                found[plan.stage].setdefault(record.key, record)
-        return found
+            if record.cause == "load":
+                excused[plan.stage, record.key] += record.excused
+                continue
+            if messages := excused.get((plan.stage, record.key)):
+                record = record.changed(excused=messages)
+            verdicts[plan.stage].setdefault(record.key, record)
+        return verdicts
 
     def log_trouble(self, text: str) -> None:
         with (self.folder / "trouble.log").open("a", errors="backslashreplace") as log:

@@ -191,6 +191,7 @@ def _received(record: Record, plan: Plan, report: str, grader: bool) -> Record:
         warnings=_shown(record.warnings),
         warning_kinds=_shown(record.warning_kinds),
         remarks=_shown(record.remarks),
+        excused=_shown(record.excused),
         broken=_shown(record.broken),
         broken_rules=_shown(record.broken_rules),
         unchecked=_shown(record.unchecked),

@@ -41,10 +41,10 @@ from labrun.report import MOST_JOURNALS
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import TrialId
-from labrun.trials.busy_machine import TooBusy
+from labrun.trials.busy_machine import TooBusy, blamed_on_busy_machine
 from labrun.trials.evidence import explain, has_facts
 from labrun.trials.real_time import RealTrial
-from labrun.trials.similar_failure import symptom_of, with_facts_of_similar
+from labrun.trials.similar_failure import Similar, find_similar, symptom_of, with_facts_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labrun.trials.which_half import TRIALS, compare_pieces
@@ -59,6 +59,7 @@ __tracebackhide__ = True
 MAX_OUTPUT = 20_000  # characters in each section of captured output
 MAX_WARNINGS = 10  # in a trial's record
 MAX_BUSY_RUNS = 3  # how often a trial runs again
+MAX_CONFIRMING = 20  # trials in virtual time that may confirm a failure on a busy machine
 RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
 EDITORS = ("no_summary", "xmlpath")  # pytest's options with which a program shows each failure by itself
 
@@ -83,6 +84,7 @@ class ItemRunner(ABC):
         self.polling: Polling | None = None  # of --inspect
         self.which_half = ""  # the result of --which-half
         self.busy_runs = 0  # how often the test ran again, because the machine was too busy for a verdict
+        self.excused: list[str] = []  # the messages of such failures
 
     @abstractmethod
     def run(self) -> None:
@@ -123,6 +125,7 @@ class ItemRunner(ABC):
             remarks=tuple(self.remarks[:MAX_WARNINGS]),
             findings=self.findings,
             busy_runs=self.busy_runs,
+            excused=tuple(self.excused),
         )
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
@@ -134,6 +137,7 @@ class ItemRunner(ABC):
         record = self.record(error).changed(elapsed=round(report.duration, 3))
         if isinstance(error, TooBusy):  # no line is to blame
             report.longrepr = record.message
+        self.item.user_properties += [("excused", message) for message in self.excused]  # for JUnit
         TrialReport(self.item.config, self.settings, self.execution, record, error).complete(report)
 
     def report_ctrl_c(self, error: KeyboardInterrupt) -> None:
@@ -225,6 +229,7 @@ class LabTestRunner(ItemRunner):
         solutions = run_settings.solutions.of(lab_of_test(item.path, item.originalname, [self.node.part]))
         self.execution = self._make_execution(solutions, run_settings, self.print_line)
         self._explanation: Explanation | None = None  # of the failure, if it is known before the report
+        self._similar: Similar | None = None  # if it has confirmed the failure
         self._is_in_test = False  # whether a report of the call belongs to a subtest
         self._subtest_error: BaseException | None = None  # the first one
 
@@ -289,18 +294,57 @@ class LabTestRunner(ItemRunner):
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
 
     def _run_and_check(self) -> bool:
-        """Run the test. If it passes, print which of the paper's rules were broken. Return False to run it again."""
+        """Run the test, and examine its end. Return False to run it again."""
         may_repeat = self._may_repeat()
         try:
             self._run_test()
         except Exception as e:
-            if isinstance(e, TooBusy) and may_repeat:
-                self._prepare_repetition()
-                return False
-            if not _is_debugger_exit(e) and e is not self._subtest_error:
-                self._inspect(e)
-                self._examine_failure(e)
-            raise
+            if _is_debugger_exit(e):
+                raise
+            failure = e
+        else:
+            self._examine_pass()
+            time_limit.restart(self.item)  # for the teardown
+            return True
+        if isinstance(failure, TooBusy):
+            failure = self._confirm_or_excuse(failure)
+        if self._subtest_error is not None:  # pytest has reported it already, and a hidden run would not show it
+            raise failure
+        if not isinstance(failure, TooBusy):
+            with self._hidden_runs():
+                self._inspect(failure)
+                self._examine_failure(failure)
+        elif may_repeat:
+            self._prepare_repetition()
+            return False
+        raise failure
+
+    def _confirm_or_excuse(self, excuse: TooBusy) -> Exception:
+        """Return the failure behind an excuse if virtual time shows it, too. Otherwise return the excuse."""
+        failure = excuse.__cause__
+        assert failure is not None
+        if isinstance(failure, Exception):  # not that of pytest-timeout, which has no place in virtual time
+            trials = self._virtual_trials(self.execution.solutions, MAX_CONFIRMING, isolate=self.settings.isolate)
+            with self._hidden_runs():
+                self._similar = find_similar(failure, self._lab_test(), trials)
+            if self._similar:
+                return failure
+        self.excused.append(message_of(failure))
+        return excuse
+
+    @contextmanager
+    def _hidden_runs(self) -> Iterator[None]:
+        """A context for runs that must not replace the trial's outcome with a skip or a timeout of their own."""
+        with suppress(pytest.fail.Exception, pytest.skip.Exception):
+            if self.settings.isolate:  # a submission in its own processes may hang only the second time
+                time_limit.restart(self.item)
+            try:
+                yield
+            finally:
+                time_limit.stop(self.item)
+
+    def _examine_pass(self) -> None:
+        """Print the warnings of a trial that has passed."""
         if rules := self.rules(failed=False):
             self._warn_of_rules(rules)
         if self.execution.findings.busy_loop:
@@ -311,7 +355,6 @@ class LabTestRunner(ItemRunner):
         if not self.settings.isolate:
             warn_of_grading(self.item, self.execution)
         self._inspect(None)
-        return True
 
     def _run_test(self) -> None:
         """Run the test for the user to see. Raises what the test raises, or else what its first failed subtest has."""
@@ -320,8 +363,10 @@ class LabTestRunner(ItemRunner):
             self.execution.run(self._lab_test(is_hidden=False))
         finally:
             self._is_in_test = False
+            time_limit.stop(self.item)  # the limit is meant for the trial, and not for its explanation
         if self._subtest_error is not None:
-            raise self._subtest_error
+            with blamed_on_busy_machine(self.execution):
+                raise self._subtest_error
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
         if not self._is_in_test:
@@ -342,6 +387,7 @@ class LabTestRunner(ItemRunner):
     def _prepare_repetition(self) -> None:
         self.busy_runs += 1
         self.print_line("  the machine was too busy to judge, so the test runs again")
+        self.print_line(f"  it had ended with: {self.excused[-1]}")
         if self.execution.trial:
             self.settings.leaked += self.execution.trial.leaked
         self.execution = self._make_execution(self.execution.solutions, self.settings, self.print_line)
@@ -349,7 +395,6 @@ class LabTestRunner(ItemRunner):
 
     def _inspect(self, error: Exception | None) -> None:
         if self.settings.inspect:
-            self._cancel_timeout()
             self.inspect(self._lab_test(), error)
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
@@ -357,7 +402,6 @@ class LabTestRunner(ItemRunner):
         is_recordable = self.settings.sim and not self.settings.isolate
         if not is_recordable or self._count(Kind.of(self.node.test, "paper", rules.broken[0].rule)) > 1:
             return ()
-        self._cancel_timeout()
         self.execution.record_changes(self._lab_test(), None)
         return self.explain().facts
 
@@ -366,11 +410,6 @@ class LabTestRunner(ItemRunner):
         failures = self.item.config.stash.setdefault(FAILURES, Counter())
         failures[kind] += 1
         return failures[kind]
-
-    def _cancel_timeout(self) -> None:
-        """The limit of pytest-timeout is meant for one trial, and not for its repetitions."""
-        if self.item.config.pluginmanager.hasplugin("timeout"):
-            self.item.ihook.pytest_timeout_cancel_timer(item=self.item)
 
     def _warn_of_rules(self, rules: RuleCheck) -> None:
         facts = self._facts_of_broken_rule(rules) if rules.broken else ()
@@ -403,11 +442,9 @@ class LabTestRunner(ItemRunner):
         if self.settings.trials > 1 and number > (MOST_JOURNALS if report_folder(self.item.config) else 1):
             self.execution.journal = None
         elif self.settings.sim and self.execution.trial and cause_of(error) not in COSTLY:  # which takes too long
-            if not self.settings.isolate:  # a submission in its own processes may behave differently the second time
-                self._cancel_timeout()
             self._record_once(error)
         if self.settings.which_half and len(self.execution.lab.pieces) > 1 and self.execution.trial and number == 1:
-            self._cancel_timeout()
+            time_limit.stop(self.item)
             self.which_half = compare_pieces(
                 self.execution.lab, self._first_failure_of, own=self.execution.solutions.own
             )
@@ -434,12 +471,12 @@ class LabTestRunner(ItemRunner):
         found = self._explanation or super().explain(error)
         if error is None or not self._may_try_virtual_time(error) or not _is_first_failure(self.item):
             return found
-        self._cancel_timeout()
-        trials = self._virtual_trials(self.execution.solutions)
-        try:
-            return with_facts_of_similar(found, error, self._lab_test(), trials)
-        except (pytest.fail.Exception, pytest.skip.Exception):  # the test has taken another path in virtual time
-            return found
+        test = self._lab_test()
+        with self._hidden_runs():
+            similar = self._similar or find_similar(error, test, self._virtual_trials(self.execution.solutions))
+            if similar:
+                return with_facts_of(similar, found, test)
+        return found
 
     def _may_try_virtual_time(self, error: BaseException) -> bool:
         """Simulating a flood of messages or a busy loop would take long, and a deadlock has its lines already."""
@@ -453,12 +490,14 @@ class LabTestRunner(ItemRunner):
         trials = self._virtual_trials(self.execution.solutions.with_references(but=piece))
         return next((trial.seed for trial in trials if failure_of(trial, self._lab_test()) is not None), None)
 
-    def _virtual_trials(self, solutions: Solutions) -> Iterator[TrialRun]:
+    def _virtual_trials(
+        self, solutions: Solutions, number: int = TRIALS, *, isolate: bool = False
+    ) -> Iterator[TrialRun]:
         """Yield trials of this test that print nothing."""
-        s = replace(self.settings, sim=True, sim_check=False, isolate=False, columns=False, trials=TRIALS)
+        s = replace(self.settings, sim=True, sim_check=False, isolate=isolate, columns=False, trials=number)
         s.paper_rules = "fail" if s.paper else "off"
         s.watch, s.picture = (), False
-        for first in range(s.seeds.first, s.seeds.first + TRIALS):
+        for first in range(s.seeds.first, s.seeds.first + number):
             yield self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
 
 

@@ -37,10 +37,16 @@ def start(item: pytest.Item, settings: Any) -> bool:
     return True
 
 
+def stop(item: pytest.Item) -> None:
+    """Stop the item's timer, with either method."""
+    if _SETTINGS in item.stash:
+        item.ihook.pytest_timeout_cancel_timer(item=item)
+
+
 def restart(item: pytest.Item) -> None:
     """Give an item its whole time again, with either method."""
     if _SETTINGS in item.stash:
-        item.ihook.pytest_timeout_cancel_timer(item=item)
+        stop(item)
         item.ihook.pytest_timeout_set_timer(item=item, settings=item.stash[_SETTINGS])
 
 

@@ -3,14 +3,16 @@
     with blamed_on_busy_machine(run):    # turns such a failure into TooBusy
         ...                              # runs the test, and sets run.findings.standstills
 
-Both must hold: the machine did not let the trial run shortly before the failure, and nothing shows that the solution
-would fail on a quiet machine, too, or that it keeps the machine busy itself.
+Both must hold: the standstills before the failure are long and recent enough to make a correct solution fail in this
+way, and nothing shows that the solution would fail on a quiet machine, too, or that it keeps the machine busy itself.
+Even then, the item's runner lets the failure stand if the test fails in the same way in virtual time.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import NamedTuple
 
 import pytest
 
@@ -24,10 +26,24 @@ from labwatch.journal import Event, Failed, Sent
 
 __tracebackhide__ = True
 
-RECENT = 15.0  # s before a failure in which standstills count. The lab waits at most 10 s for an agreement.
 
-MIN_LOST: dict[Cause, float] = {"lab": 0.25, "deadlock": 2.0, "timeout": 2.0}
-"""The seconds of standstill that can explain a failure, by its cause. A quarter of a second can start an election."""
+class Tolerance(NamedTuple):
+    """Standstills explain a failure only if they take `lost` of the `recent` seconds before it."""
+
+    lost: float
+    recent: float
+
+
+TOLERANCE_BY_CAUSE: dict[Cause, Tolerance] = {
+    "lab": Tolerance(0.25, 15.0),  # that can start an election, and many steps of the tests expect the leader to stay
+    "deadlock": Tolerance(2.0, 15.0),
+    "timeout": Tolerance(2.0, 15.0),
+}
+TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
+    "no leader": Tolerance(1.0, 6.0),
+    "no agreement": Tolerance(1.5, 12.0),
+}
+"""The checks that try again for seconds, and so outlast an election. docs/measurements.md has the measured limits."""
 
 WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
 
@@ -52,16 +68,17 @@ def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
 def _judge_overload(run: TrialRun, error: BaseException) -> bool:
     """Return whether the machine may have caused the failure. The finding `overload` says why it stood still."""
     journal, cause = run.journal, cause_of(error)
-    if journal is None or not run.findings.standstills or cause not in MIN_LOST:
+    if journal is None or not run.findings.standstills or cause not in TOLERANCE_BY_CAUSE:
         return False
+    tolerance = TOLERANCE_BY_KIND.get(kind_of(error), TOLERANCE_BY_CAUSE[cause])
     events = journal.events
     seconds = next((e for e in events if isinstance(e, Failed)), events[-1]).time if events else 0.0
-    recent = min(RECENT, seconds)
+    recent = min(tolerance.recent, seconds)
     failed_at = journal.origin + seconds
     lost = sum(
         max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.findings.standstills
     )
-    if lost < MIN_LOST[cause]:
+    if lost < tolerance.lost:
         return False
     if shows(run, FLOOD) or _is_wrong_on_any_machine(run, error, events):
         return False

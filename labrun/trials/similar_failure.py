@@ -1,10 +1,13 @@
-"""Explain a failure on real threads with the facts of a trial in virtual time, which can be recorded."""
+"""Repeat a failure of real time in virtual time, where no busy machine can cause it, and where it can be recorded."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import NamedTuple
+
+import pytest
 
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of, message_of, without_numbers
@@ -23,19 +26,35 @@ def symptom_of(error: BaseException) -> str:
     return f"{cause_of(error)}, {kind or without_numbers(message_of(error))}"
 
 
-def with_facts_of_similar(
-    found: Explanation, error: BaseException, test: LabTest, trials: Iterable[TrialRun]
-) -> Explanation:
-    """Run `trials` until one fails like `error`, and add its facts to the explanation of `error`."""
+class Similar(NamedTuple):
+    """A trial in virtual time that has failed like another one."""
+
+    trial: TrialRun
+    failure: Exception
+
+
+def find_similar(error: BaseException, test: LabTest, trials: Iterable[TrialRun]) -> Similar | None:
+    """Run `trials` without output until one fails like `error`."""
     end = time.thread_time() + SECONDS
     for trial in trials:
-        failure = failure_of(trial, test)
+        try:
+            failure = failure_of(trial, test)
+        except (pytest.fail.Exception, pytest.skip.Exception):  # the test has taken another path, or has timed out
+            break
         if failure is not None and symptom_of(failure) == symptom_of(error):
-            trial.record_changes(test, failure)
-            return _combined(found, explain(trial, (), failure), trial.seed) if trial.is_repeatable else found
+            return Similar(trial, failure)
         if time.thread_time() > end:
             break
-    return found
+    return None
+
+
+def with_facts_of(similar: Similar, explanation: Explanation, test: LabTest) -> Explanation:
+    """Record a similar trial, and add its facts to the explanation of a failure."""
+    trial, failure = similar
+    trial.record_changes(test, failure)
+    if not trial.is_repeatable:
+        return explanation
+    return _combined(explanation, explain(trial, (), failure), trial.seed)
 
 
 def _combined(found: Explanation, other: Explanation, seed: int) -> Explanation:

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from conftest import Lab
+from conftest import ISOLATE, Lab
 from labrpc import Request
-from labrun.record import Record, cause_of
+from labrun.record import Record, cause_of, from_line
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.evidence import explain
 from labrun.trials.real_time import RealTrial
@@ -23,7 +23,8 @@ from support.solutions import solutions
 
 pytestmark = pytest.mark.platform
 
-NO_LEADER = LabFailure("expected one leader, got none")
+NO_LEADER = LabFailure("expected one leader, got none", kind="no leader")
+TERMS = LabFailure("servers disagree on term")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 
 
@@ -56,17 +57,34 @@ def cause_after(run: TrialRun, error: Exception = NO_LEADER) -> str:
     ("periods", "error", "cause"),
     [
         ([], NO_LEADER, "lab"),
-        ([(19.0, 19.1)], NO_LEADER, "lab"),
-        ([(19.0, 19.3)], NO_LEADER, "load"),
-        ([(n, n + 0.1) for n in range(15, 20)], NO_LEADER, "load"),
-        ([(1.0, 4.0), (20.0, 25.0)], NO_LEADER, "lab"),
+        ([(19.0, 19.1)], TERMS, "lab"),
+        ([(19.0, 19.3)], TERMS, "load"),
+        ([(n, n + 0.1) for n in range(15, 20)], TERMS, "load"),
+        ([(1.0, 4.0), (20.0, 25.0)], TERMS, "lab"),
+        ([(15.0, 15.3), (19.0, 19.3)], NO_LEADER, "lab"),
+        ([(8.0, 13.0)], NO_LEADER, "lab"),
+        ([(17.0, 19.0)], NO_LEADER, "load"),
         ([(19.0, 19.3)], HANG, "deadlock"),
         ([(12.0, 19.0)], HANG, "load"),
         ([(12.0, 19.0)], LabFailure("thread 'ticker' died: KeyError", cause="died"), "died"),
         ([(12.0, 19.0)], LabFailure("term 2 has 2 (>1) leaders", kind="wrong result"), "lab"),
         ([(12.0, 19.0)], LabFailure("apply error: server 1 apply out of order 3", kind="wrong result"), "lab"),
     ],
-    ids=["quiet", "brief", "once", "often", "long before and in clean-up", "hang", "slow hang", "died", "two", "order"],
+    ids=[
+        "quiet",
+        "brief",
+        "once",
+        "often",
+        "long before and in clean-up",
+        "brief in a wait",
+        "before a wait",
+        "long in a wait",
+        "hang",
+        "slow hang",
+        "died",
+        "two",
+        "order",
+    ],
 )
 def test_only_a_failure_that_standstills_explain_is_excused(
     periods: list[tuple[float, float]], error: Exception, cause: str
@@ -143,16 +161,29 @@ class Raft:
 Make = Raft
 """
 FAILS_WHILE_STANDING_STILL = """
-import contextlib, math, pytest
-from labrun.trials import busy_machine, real_time
+import pytest
 pytestmark = getattr(pytest.mark, "2A")
-real_time.noted_standstills = lambda: contextlib.nullcontext([(0.0, math.inf)])
-busy_machine.MIN_LOST["lab"] = 0.0
 
-def TestFails2A(make_config):
+@pytest.fixture(scope="session")
+def real_runs():
+    # The machine stands still all the time. The list has a number for each run in real time, and None for the others.
+    from labrun.trials import busy_machine, trial_run
+    runs, run, judge = [], trial_run.TrialRun.run, busy_machine._judge_overload
+    def counted(trial, test):
+        runs.append(None if trial.virtual else sum(map(bool, runs)) + 1)
+        run(trial, test)
+    def stalled(trial, error):
+        trial.findings.standstills = [(0.0, float("inf"))]
+        return judge(trial, error)
+    trial_run.TrialRun.run, busy_machine._judge_overload = counted, stalled
+    busy_machine.TOLERANCE_BY_CAUSE["lab"] = busy_machine.Tolerance(0.0, 15.0)
+    return runs
+
+def TestFails2A(make_config, real_runs):
     with make_config(1) as cfg:
         cfg.GetState(0)
-        cfg.fail("no leader")
+        if real_runs[-1]:
+            cfg.fail("no leader")
 """
 
 
@@ -173,7 +204,23 @@ def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
 
 def test_trial_runs_again_after_a_busy_moment(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
-    source = "runs = iter(range(3))" + FAILS_WHILE_STANDING_STILL.replace("cfg.fail(", "next(runs) or cfg.fail(")
-    result = lab.run_quick("--raft=mine.py", "--trials=2", "--timeout=100", source=source)
+    source = FAILS_WHILE_STANDING_STILL.replace("real_runs[-1]", "real_runs[-1] == 1")
+    result = lab.run_quick(
+        "--raft=mine.py", "--trials=2", "--timeout=100", "--seed=7", "--report=out", "--junitxml=out.xml", source=source
+    )
     result.assert_outcomes(passed=2)
     assert "1 of 2 trials ran again, because the machine was too busy to judge them" in result.outlines
+    assert "not counted, because the machine was busy: TestFails2A, seed 7: no leader" in result.outlines
+    records = map(from_line, Path("out/records.jsonl").read_bytes().splitlines())
+    assert [record.excused for record in records] == [("no leader",), ()]
+    assert "no leader" in Path("out.xml").read_text()
+
+
+@pytest.mark.parametrize("option", ["-q", ISOLATE])
+def test_failure_stands_if_virtual_time_shows_it_too(lab: Lab, option: str) -> None:
+    refuses_the_judge = "import sys\nassert '--isolate' not in sys.argv\n"
+    lab.solution(refuses_the_judge + PINGS, "mine.py")
+    source = FAILS_WHILE_STANDING_STILL.replace("real_runs[-1]", "len(real_runs) in (1, 4)")
+    lab.run_quick("--raft=mine.py", "--report=out", option, source=source).assert_outcomes(failed=1)
+    record = from_line(Path("out/records.jsonl").read_bytes())
+    assert (record.cause, record.message, record.excused) == ("lab", "no leader", ())
