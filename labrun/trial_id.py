@@ -35,6 +35,7 @@ class TrialId:
     part: str = ""
     is_marked: bool = False  # whether -m selects the test by its part
     is_found_by_function: bool = True  # whether -k selects only this test by the name of its function
+    is_scenario: bool = False  # whether --hunt has written the test. Its marker then has the seed of trial 0
 
     @property
     def key(self) -> Key:

@@ -62,9 +62,19 @@ class EarlyEnd(NamedTuple):
 
 
 class RunningJob:
-    """A job in a worker. `arguments` are pytest's other ones, and `addresses` has each test's address by name."""
+    """A job in a worker.
 
-    def __init__(self, job: Job, workers: Workers, arguments: Sequence[str], addresses: Mapping[str, str]) -> None:
+    `arguments` are pytest's other ones, `addresses` has each test's address by name, and `settings` are as in Task.
+    """
+
+    def __init__(
+        self,
+        job: Job,
+        workers: Workers,
+        arguments: Sequence[str],
+        addresses: Mapping[str, str],
+        settings: Sequence[str] = (),
+    ) -> None:
         self.job = job
         self.waiting = list(job.trials)  # those without an outcome
         addresses = {} if job.check == HUNT else addresses
@@ -73,7 +83,9 @@ class RunningJob:
         self._worker = workers.take(is_real=job.is_real)
         self._folder = self._worker.folder / f"job{self._worker.jobs}"
         self._folder.mkdir()
-        Task(list(self._trials), hunts_one_round=job.is_first_hunt, recorded=dict(job.recorded)).write(self._folder)
+        Task(
+            list(self._trials), settings=list(settings), hunts_one_round=job.is_first_hunt, recorded=dict(job.recorded)
+        ).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""
         plugins = [*worker_arguments(self._folder), *(f"-pno:{name}" for name in UNWANTED_PLUGINS)]

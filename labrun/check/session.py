@@ -28,6 +28,7 @@ from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import is_named, names_in_part
 from labrun.command_line.options import MAX_CHECK, get_option
+from labrun.command_line.pytest_settings import setting_words
 from labrun.command_line.seeds import failed_seeds
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
@@ -173,12 +174,14 @@ class CheckSession:
         arguments = [*self._paths, "-q", "--tb=short", f"--rootdir={config.rootpath}", *_words("-c", config.inipath)]
         if job.check != HUNT:  # the job collects the same files, and then selects its trials
             arguments += [*_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
-        arguments += [f"{name}={value}" for name, value in zip(s.repeatable[::2], s.repeatable[1::2], strict=True)]
+        solutions, settings = s.solutions.words(), setting_words(config)
+        arguments += [f"{name}={value}" for name, value in zip(solutions[::2], solutions[1::2], strict=True)]
+        arguments += settings
         for setting in [*(config.option.override_ini or ()), "addopts="]:
             arguments += ["-o", setting]
         if not hasattr(config, "cache"):
             arguments += ["-p", "no:cacheprovider"]
-        return RunningJob(job, self._workers, arguments, self._addresses)
+        return RunningJob(job, self._workers, arguments, self._addresses, settings)
 
     # --- output ---
 

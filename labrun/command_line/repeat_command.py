@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import os
-from pathlib import Path
-
 import pytest
 
 from labrun import TESTS
 from labrun.command_line import shell
 from labrun.command_line.options import get_option, words_of
+from labrun.command_line.pytest_settings import relative_path, timeout_words
 from labrun.command_line.settings import Settings, get_settings
 from labrun.lab_files import has_references
 from labrun.trial_id import TrialId
@@ -31,9 +29,15 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
     if get_option(config, "--paper-rules") == "fail" and "--paper" not in (*words, *omitted):
         words += ["--paper"]  # which students' handouts of all releases know
-    if settings.hunt and settings.is_graded:  # a policy's hunt has other scenarios
-        words += ["--extended-rules", settings.extended_rules]
-    if config.getini("trials") not in ("", "1") and not settings.hunt:
+    if settings.hunt or settings.paper:  # otherwise the option changes no outcome
+        words += words_of(config, "--extended-rules")
+    if config.getoption("runxfail", False):
+        words.append("--runxfail")
+    words += timeout_words(config, is_virtual=settings.sim)
+    if trial.is_scenario and trial.trial:  # its marker has the first seed, so --seed cannot choose a later trial
+        return shell.join([*words, "--trials", str(trial.trial + 1)])
+    has_trials = config.getini("trials") not in ("", "1") or "--trials" in " ".join(config.getini("addopts"))
+    if has_trials and not settings.hunt:
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(trial.trial))]
     return shell.join(words)
@@ -45,7 +49,7 @@ def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
     -k gets a path if the user gave one. Without a path, pytest runs the lab's tests (labrun.command_line.collection).
     """
     file = config.rootpath / trial.file
-    path = _relative_path(file, config.invocation_params.dir)
+    path = relative_path(file, config.invocation_params.dir)
     if not trial.is_found_by_function:
         return [f"{path}::{trial.in_file}"]
     words = [path] if config.args_source is config.ArgsSource.ARGS and not file.is_relative_to(TESTS) else []
@@ -64,14 +68,3 @@ def note_about_check(config: pytest.Config) -> str | None:
         return None
     parts = ["-m", config.option.markexpr] if config.option.markexpr else []
     return f"Am I done? Run: {shell.join(['pytest', *parts, *s.repeatable, '--check'])}"
-
-
-def _relative_path(file: Path, folder: Path) -> str:
-    """The path from a folder to a file; on Windows there is none between two drives."""
-    return os.path.relpath(file, folder) if file.drive.lower() == folder.drive.lower() else str(file)
-
-
-def name_solution(config: pytest.Config, what: str) -> None:
-    """Use this name for the solution in repeat commands, because the run uses a grader's copy."""
-    s = get_settings(config)
-    s.repeatable = [s.solution.piece.option, what]

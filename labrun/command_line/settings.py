@@ -31,6 +31,7 @@ from labrun.command_line.options import (
     parse_count,
     parse_fields,
 )
+from labrun.command_line.pytest_settings import setting_words
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import has_references
 from labrun.record import Mode
@@ -66,7 +67,7 @@ class Settings:
     picture: bool  # draw each trial, and open the first picture that matters
     which_half: bool  # run a failed test again with each reference solution
     taken: list[str]  # options that belong to another plugin or a conftest.py
-    repeatable: list[str]  # the options that choose solutions, with their values, for repeat commands
+    repeatable: list[str]  # for printed commands: the options that choose solutions and pytest's settings
     check: float | None = None  # the seconds of --check
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
@@ -231,7 +232,7 @@ def _read(config: pytest.Config) -> Settings:
         inspect=inspect,
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
-        repeatable=solutions.words(),
+        repeatable=[*solutions.words(), *setting_words(config)],
         check=check,
     )
 

@@ -89,6 +89,7 @@ def _read_identity(item: pytest.Function) -> TrialId:
         case=case,
         part=part,
         is_marked=part in markers,
+        is_scenario="hunt" in markers,
     )
 
 

@@ -30,6 +30,7 @@ class Task:
     todo: list[Key]  # in the order in which they run
     called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
+    settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
     recorded: dict[str, tuple[str, str]] | None = None  # only for --check: labrun.items.RECORDED of earlier jobs
 

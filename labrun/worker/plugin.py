@@ -13,7 +13,6 @@ import pytest
 
 from labrpc.harness.wording import shown
 from labrun.command_line import pytest_internals
-from labrun.command_line.repeat_command import name_solution
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings, report_folder
 from labrun.items import RECORDED, REPORT_SCENARIO, RUNNER
@@ -90,8 +89,8 @@ class _Worker:
         self._recorded = config.stash[RECORDED] = dict(self._task.recorded or {})
         if self._task.recorded is not None:
             config.stash[REPORT_SCENARIO] = self._report_scenario
-        if self._task.called:
-            name_solution(config, self._task.called)
+        solution = [s.solution.piece.option, self._task.called] if self._task.called else s.solutions.words()
+        s.repeatable = [*solution, *self._task.settings]
 
     def _report_scenario(self, record: Record, text: str, number: int) -> None:
         self._write(Outcome(record, text, recorded=self._recorded, scenario=number))
