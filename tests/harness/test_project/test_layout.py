@@ -37,7 +37,7 @@ FOLDERS = {
         "catalog",
         "check_python code_origin cores lab_files library_folders moved_modules",
         "mistakes record report scoring tally trials_table version",
-        "solution",
+        "known_failures solution",
         "command_line watchers",
         "trials",
         "hunt isolated",

@@ -1,0 +1,173 @@
+"""The store of known failures: a folder in pytest's cache.
+
+Each run adds its failures at once. A wrong step or a warning that prevents "Done" counts as a failure here. The store
+says only what to run again, so nothing can be printed from it as if it had just happened. A failure is removed when it
+has not come back with its own seeds and with further ones (`has_tried_enough`).
+
+Each failure has a file of its own, so runs at the same time do not overwrite each other's failures.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import time
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NamedTuple, TypeVar
+
+import msgspec
+import pytest
+
+from labrun.record import without_numbers
+
+FOLDER = "lab-failures"
+LAST_RUN = "last-run"  # the file for `--seed failed`
+ANY_SOLUTION = ""  # earlier releases did not note the solution of a failed trial
+
+MAX_SEEDS = 50  # of one test in one way
+MAX_REAL_SEEDS = 5  # in real time, where trials are slow and a seed does not repeat the schedule
+MIN_TRIES, MAX_TRIES = 3, 20
+ENOUGH_SECONDS = 2.0  # for the tries of one failure
+
+T = TypeVar("T")
+
+
+def has_tried_enough(tries: int, seconds: float) -> bool:
+    """Whether so many passes, which took these seconds together, are enough to drop a failure.
+
+    One pass is not, because a seed may give another run after an edit, or on real threads.
+    """
+    return tries >= MAX_TRIES or (tries >= MIN_TRIES and seconds >= ENOUGH_SECONDS)
+
+
+def digest(value: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:20]
+
+
+@dataclass(frozen=True)
+class SavedScenario:
+    """A scenario of a hunt (labrun.hunt.steps). The command `--hunt NUMBERx --seed HUNT_SEED` begins with it."""
+
+    servers: int
+    steps: tuple[tuple[Any, ...], ...]
+    seed: int  # of its world
+    checks_duties: bool = False
+    hunt_seed: int = 0
+    number: int = 0  # 0 if no printed command names it
+    is_shrunk: bool = False
+    is_listed: bool = False  # whether --check has shown it
+    listed_rules: tuple[str, ...] = ()  # that it broke, too, but that the check had listed already
+
+
+class Sighting(NamedTuple):
+    """A trial that has failed."""
+
+    seed: int  # for a test that --hunt has written: the trial's number, because its marker has the seed
+    kind: str  # equal for messages that differ only in numbers
+    time: int  # ns
+
+
+@dataclass(frozen=True)
+class KnownFailure:
+    """The failed trials of one test, or one failed scenario, for one solution and one way of running."""
+
+    solution: str  # see `name_solution`
+    test: str  # its address, or the name of a hunt. Earlier releases may have stored a test's name
+    way: tuple[str, ...]  # the lab's options, such as ("--race",); none for real threads or for a plain hunt
+    scenario: SavedScenario | None = None
+    sightings: tuple[Sighting, ...] = ()  # the oldest first
+
+    @property
+    def key(self) -> str:
+        return digest(replace(self, sightings=()))
+
+    @property
+    def seeds(self) -> list[int]:
+        """The seeds, the newest first."""
+        return [sighting.seed for sighting in reversed(self.sightings)]
+
+    @property
+    def is_real(self) -> bool:
+        """Whether a test in this way runs in real time."""
+        return {"--sim", "--race"}.isdisjoint(self.way)
+
+
+def name_solution(files: Iterable[Path], root: Path) -> str:
+    """Return a name for the main files of a solution. It stays the same when the project `root` moves."""
+    paths = [file.relative_to(root) if file.is_relative_to(root) else file for file in files]
+    return digest([os.fsencode(path.as_posix()) for path in paths])
+
+
+class KnownFailures:
+    """The store. Without a folder, or with one that cannot be written, it keeps nothing."""
+
+    def __init__(self, folder: Path | None) -> None:
+        self._folder = folder
+
+    @classmethod
+    def in_cache(cls, cache: pytest.Cache | None) -> KnownFailures:
+        try:
+            return cls(cache.mkdir(FOLDER) if cache else None)
+        except OSError:  # pytest warns of a cache that it cannot write
+            return cls(None)
+
+    def of(self, solution: str) -> list[KnownFailure]:
+        """Return a solution's failures, the newest first."""
+        failures = []
+        for file in self._folder.glob("*.json") if self._folder else ():
+            failure = self._read(file.name, KnownFailure)
+            if failure and failure.sightings and failure.solution in (solution, ANY_SOLUTION):
+                failures.append(failure)
+        return sorted(failures, key=lambda failure: failure.sightings[-1].time, reverse=True)
+
+    def add(self, failure: KnownFailure, seed: int, message: str = "") -> None:
+        """Add a failed trial. Beyond the limit, the most frequent message loses a seed, so a rare one keeps its own."""
+        sightings = [sighting for sighting in self._sightings(failure) if sighting.seed != seed]
+        sightings.append(Sighting(seed, digest(without_numbers(message)), time.time_ns()))
+        if len(sightings) > (MAX_REAL_SEEDS if failure.is_real else MAX_SEEDS):
+            frequency = Counter(sighting.kind for sighting in sightings)
+            sightings.remove(max(sightings, key=lambda sighting: frequency[sighting.kind]))
+        self._replace(failure, sightings)
+
+    def drop(self, failure: KnownFailure) -> None:
+        """Remove a failure that `of` has returned. Trials that have failed since then stay."""
+        self._replace(failure, [sighting for sighting in self._sightings(failure) if sighting not in failure.sightings])
+
+    def last_run(self) -> dict[str, list[int]]:
+        """Return the numbers of the trials that failed in the last run, by the addresses of their tests."""
+        return self._read(LAST_RUN, dict[str, list[int]]) or {}
+
+    def set_last_run(self, trials: dict[str, list[int]]) -> None:
+        self._write(LAST_RUN, trials)
+
+    def _sightings(self, failure: KnownFailure) -> tuple[Sighting, ...]:
+        stored = self._read(f"{failure.key}.json", KnownFailure)
+        return stored.sightings if stored else ()
+
+    def _replace(self, failure: KnownFailure, sightings: list[Sighting]) -> None:
+        name = f"{failure.key}.json"
+        if sightings:
+            self._write(name, replace(failure, sightings=tuple(sightings)))
+        elif self._folder:
+            with contextlib.suppress(OSError):
+                (self._folder / name).unlink()
+
+    def _read(self, name: str, kind: type[T]) -> T | None:
+        if self._folder is None:
+            return None
+        try:
+            return msgspec.json.decode((self._folder / name).read_bytes(), type=kind)
+        except (OSError, ValueError, msgspec.MsgspecError):
+            return None
+
+    def _write(self, name: str, value: object) -> None:
+        if self._folder is None:
+            return
+        draft = self._folder / f"draft-{os.getpid()}"
+        with contextlib.suppress(OSError):
+            draft.write_bytes(msgspec.json.encode(value))
+            draft.replace(self._folder / name)  # so that a run which is killed leaves no half file
