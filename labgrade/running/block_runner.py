@@ -6,7 +6,7 @@ this:
 
 - If the process ended during the trial, used too much memory, or made no progress for Grading.limit_of seconds, the
   trial has failed, and a new process continues with the next one. In virtual time these are seconds of processor time,
-  so a busy machine fails no trial.
+  so a busy machine fails no trial. A trial that had ended, and that the judge was only repeating, keeps its result.
 - If a judge ended by itself, the submission is not graded: a judge runs no line of the submission, so this is an error
   of the lab or of a course's own test.
 - If its test skips itself, the submission is not graded either. The same applies if the test has passed, and the
@@ -107,7 +107,8 @@ class Runner:
         else:  # the process ended between two trials
             current = left[0]
             message = f"the process {reason} before the trial: {shown(process.last_line)}".removesuffix(": ")
-        run.add_failures([current], cause, message)
+        if can_be_forged or not run.add_unexplained(current):
+            run.add_failures([current], cause, message)
         self._collect(block, run)
 
     def _watch(self, process: Process, block: Block, run: Run) -> tuple[Cause, str]:

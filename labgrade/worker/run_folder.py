@@ -33,7 +33,7 @@ from labrpc.harness.wording import shown
 from labrun.record import Cause, Mode, Record, from_line, to_line
 from labrun.report import RECORDS
 from labrun.trial_id import Key
-from labrun.worker.exchange import CURRENT, OUTCOMES, Skip, Task, decode_line
+from labrun.worker.exchange import CURRENT, OUTCOMES, UNEXPLAINED, Outcome, Skip, Task, decode_line
 
 Stage = Literal["trials", "hunt", "isolated"]
 """The stages of a grading: "trials", and "hunt" (labrun.hunt) for each part with a passed test.
@@ -139,6 +139,19 @@ class Run:
                 seed = plan.seed + trial
                 record = Record(nodeid="", test=test, trial=trial, seed=seed, mode=plan.mode, outcome="failed")
                 file.write(to_line(record.changed(cause=cause, message=message, costly=True)) + b"\n")
+
+    def add_unexplained(self, trial: Key) -> bool:
+        """Record the failure that a judge was explaining when it was killed. Return False if there was none."""
+        try:
+            with opened(self.box, UNEXPLAINED) as file:
+                outcome = decode_line(file.read(MAX_READ))
+        except (OSError, ValueError, msgspec.MsgspecError):
+            return False
+        if not isinstance(outcome, Outcome) or outcome.key != trial:
+            return False
+        with (self.folder / "ended.jsonl").open("ab") as file:
+            file.write(to_line(outcome.record.changed(costly=True)) + b"\n")
+        return True
 
     def packed(self) -> dict[str, bytes]:
         """Return the files of the run that are kept, by name. `unpack` writes them on another machine."""

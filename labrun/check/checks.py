@@ -6,8 +6,10 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from labrun.catalog import PARTS
+from labrun.known_failures.store import KnownFailure
 from labrun.scoring import Policy
-from labrun.trial_id import hunt_of
+from labrun.trial_id import TrialId, hunt_of
 
 MAX_INSPECTED = 3  # tests of a part without a hunt
 
@@ -17,16 +19,20 @@ class Check:
     """A way to run the solution."""
 
     name: str
-    options: tuple[str, ...]  # of pytest
+    options: tuple[str, ...]  # as in KnownFailure.way
     weight: int = 0  # its share of the time
     slowdown: float = 1.0  # a first guess at the cost of a trial, in trials of TESTS
     waits_for_tests: bool = False  # whether a test's first trial follows the one in TESTS, which shows its cost
     is_graded: bool = False  # for real threads: whether the policy's grader runs its trials there
 
+    @property
+    def is_real(self) -> bool:
+        return self.name == REAL.name
+
 
 TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
-HUNT = Check("hunt", ("--inspect",), weight=5)
+HUNT = Check("hunt", (), weight=5)
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
@@ -48,6 +54,22 @@ def checks_for(
     if mode == "real":
         return [*checks, replace(REAL, options=("--isolate",) if can_isolate else (), is_graded=True)]
     return [*checks, REAL]
+
+
+def check_for(failure: KnownFailure, checks: Sequence[Check]) -> Check:
+    """Return the check that is most like the way in which a failure ran, of those that run its test."""
+    by_name = {check.name: check for check in checks}
+    if failure.is_real and REAL.name in by_name:
+        return by_name[REAL.name]
+    for option, check in (("--isolate", ISOLATED), ("--race", RACE), ("--inspect", STEPS)):
+        if option in failure.way and check.name in by_name:
+            return by_name[check.name]
+    return checks[0]
+
+
+def name_in_check(trial: TrialId) -> str:
+    """Return the check's name for a test. A test that a hunt has written needs another name than the hunt."""
+    return trial.address if trial.test in map(hunt_of, PARTS) else trial.test
 
 
 @dataclass(frozen=True)

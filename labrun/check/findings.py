@@ -29,11 +29,11 @@ class Finding:
     check: str
     record: Record  # of the trial, with the explanation of this finding
     text: str
-    level: Level = "failure"  # the cache of release 1.2 has only the fields above
+    level: Level = "failure"
     kind: str = ""
     place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
     effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
-    scenario: int = 1  # its number, in a hunt
+    listed_rules: tuple[str, ...] = ()  # that its trial has broken, too
     stands_alone: bool = False  # of a warning: whether its scenario had no harmful step
 
     @property
@@ -49,7 +49,7 @@ class Finding:
 
 
 def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
-    record, finding = outcome.record, partial(Finding, part.name, check.name, scenario=outcome.scenario)
+    record, finding = outcome.record, partial(Finding, part.name, check.name, listed_rules=outcome.listed_rules)
     trouble = frozenset((*record.broken_rules, *record.warning_kinds))
     plain = record.changed(causes=(), code="", facts=(), fact_code=(), fact_ranks=())
     for step in record.findings:
@@ -57,7 +57,7 @@ def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]
         shown = plain.changed(message=step.text, code=step.code, facts=step.facts)
         yield finding(shown, step.text, level, step.kind, step.place, trouble if step.has_effect else frozenset())
     if record.passed:
-        stands_alone = outcome.scenario > 0 and not any(step.has_effect for step in record.findings)
+        stands_alone = outcome.scenario is not None and not any(step.has_effect for step in record.findings)
         for kind, text in _warnings(outcome):
             yield finding(plain.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
@@ -97,4 +97,10 @@ def _rank(finding: Finding) -> tuple[bool, ...]:
     """Sort the best explanations first. A failure that only refers to another test has no ranked facts."""
     record = finding.record
     only_refers = finding.level == "failure" and bool(record.facts) and not record.fact_ranks
-    return finding.level == "warning", not record.code, not finding.stands_alone, only_refers
+    return (
+        finding.level == "warning",
+        not record.code,
+        not finding.stands_alone,
+        only_refers,
+        bool(finding.listed_rules),
+    )

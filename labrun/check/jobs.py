@@ -10,11 +10,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from labrun.check.checks import HUNT, REAL, Check, Part
+from labrun.check.checks import HUNT, Check, Part
 from labrun.check.workers import Workers
+from labrun.known_failures.store import KnownFailure, SavedScenario
 from labrun.record import from_line
 from labrun.trial_id import Key
-from labrun.worker.exchange import CURRENT, OUTCOMES, Outcome, Skip, Task, decode_line, worker_arguments
+from labrun.worker.exchange import CURRENT, OUTCOMES, UNEXPLAINED, Outcome, Skip, Task, decode_line, worker_arguments
 
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")  # a crash, such as a segmentation fault, has other ones
@@ -28,27 +29,36 @@ class Job:
     check: Check
     trials: tuple[Key, ...]
     seconds: float  # that it should take
-    is_repetition: bool = False  # of a failure or a finding in an earlier run
-    scenario: int = 0  # its number, if a repetition is that of a hunt
+    repeats: KnownFailure | None = None
+    scenarios: tuple[SavedScenario, ...] = ()  # that a hunt repeats
     is_retry: bool = False  # of trials whose process has ended too early
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
     recorded: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # the symptoms that need no recording
+    listed_rules: frozenset[str] = frozenset()  # that end no trial
 
     @property
     def is_real(self) -> bool:
-        return self.check.name == REAL.name
+        return self.check.is_real
+
+    @property
+    def way(self) -> tuple[str, ...]:
+        return self.repeats.way if self.repeats else self.check.options
 
     @property
     def first_seed(self) -> int:
-        return min(seed for _, seed in self.trials)
+        return min((seed for test, seed in self.trials if test not in self.part.scenarios), default=0)
+
+    def number_of(self, key: Key) -> int:
+        """Return pytest's number for a trial. A test that a hunt has written counts from the seed in its marker."""
+        return key.trial if key.test in self.part.scenarios else key.trial - self.first_seed
 
     @property
     def options(self) -> list[str]:
         if self.check == HUNT:
-            amount = f"{self.scenario}x" if self.scenario else f"{self.seconds:.1f}"
-            words = ["-m", self.part.name, f"--hunt={amount}", *HUNT.options]
+            amount = "1x" if self.scenarios else f"{self.seconds:.1f}"
+            words = ["-m", self.part.name, f"--hunt={amount}", "--inspect", *self.way]
         else:
-            words = [*self.check.options, f"--trials={max(Counter(test for test, _ in self.trials).values())}"]
+            words = [*self.way, f"--trials={max(Counter(test for test, _ in self.trials).values())}"]
             if self.part.has_rules:
                 words.append("--paper")
         return [*words, f"--seed={self.first_seed}"]
@@ -78,13 +88,18 @@ class RunningJob:
         self.job = job
         self.waiting = list(job.trials)  # those without an outcome
         addresses = {} if job.check == HUNT else addresses
-        self._trials = {Key(addresses.get(k.test, k.test), k.trial - job.first_seed): k for k in job.trials}
+        self._trials = {Key(addresses.get(k.test, k.test), job.number_of(k)): k for k in job.trials}
         self._workers = workers
         self._worker = workers.take(is_real=job.is_real)
         self._folder = self._worker.folder / f"job{self._worker.jobs}"
         self._folder.mkdir()
         Task(
-            list(self._trials), settings=list(settings), hunts_one_round=job.is_first_hunt, recorded=dict(job.recorded)
+            list(self._trials),
+            settings=list(settings),
+            hunts_one_round=job.is_first_hunt,
+            recorded=dict(job.recorded),
+            listed_rules=job.listed_rules,
+            scenarios=job.scenarios,
         ).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""
@@ -107,6 +122,14 @@ class RunningJob:
         if isinstance(outcome, Skip):
             return Skip(key, outcome.reason)
         return msgspec.structs.replace(outcome, record=outcome.record.changed(test=key.test, trial=key.trial))
+
+    def unexplained(self) -> Outcome | None:
+        """Return the failure that the worker is explaining, if there is one."""
+        try:
+            outcome = self._renamed(decode_line((self._folder / UNEXPLAINED).read_bytes()))
+        except OSError:
+            return None
+        return outcome if isinstance(outcome, Outcome) and outcome.key in self.waiting else None
 
     def early_end(self) -> EarlyEnd:
         """Describe the end of a job that has trials waiting."""

@@ -64,8 +64,10 @@ class Planner:
 
     def is_needed(self, job: Job) -> bool:
         """Whether a running job still matters."""
-        if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]) or job.is_repetition:
+        if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]):
             return True
+        if job.repeats:
+            return job.part in self.results.reached(self.parts) and not self.results.is_unwritten(job.part)
         if job.is_real:  # its time does not count, so it must not prolong the check
             return job.part in self._worth_more_time() and not self.results.has_failed(*self.parts)
         return not any(map(self.results.is_unwritten, self.parts))
@@ -86,11 +88,11 @@ class Planner:
         graded = [test for test in untried if self._is_graded(check, test)]
         if graded or not untried or untried != possible:
             return graded
-        return [min(untried, key=lambda test: self._cost(part, check, test))]
+        return [min(untried, key=lambda test: self.cost(part, check, test))]
 
     def seconds_for_first_round(self) -> float:
         """Estimate how long the cores need for the remaining trials of the first round."""
-        costs = [self._cost(*trial) for trial in self._due_trials()]
+        costs = [self.cost(*trial) for trial in self._due_trials()]
         return MARGIN * max([sum(costs) / self.cores, *costs])
 
     def _due_trials(self) -> list[Trial]:
@@ -101,7 +103,7 @@ class Planner:
     def _first_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
         """Plan a job of the first round. Long trials come last, because short ones find more in a second."""
         running = self._running()
-        costs = {trial: self._cost(*trial) for trial in self._due_trials() if not running[trial.check, trial.test]}
+        costs = {trial: self.cost(*trial) for trial in self._due_trials() if not running[trial.check, trial.test]}
         ready = [trial for trial in costs if self._can_begin(*trial, time_left)]
         long = [trial for trial in ready if trial.check.waits_for_tests and costs[trial] > MAX_JOB]
         long.sort(key=costs.__getitem__)
@@ -118,7 +120,7 @@ class Planner:
     def _can_begin(self, part: Part, check: Check, test: str, time_left: float) -> bool:
         if not check.waits_for_tests:
             return check != HUNT or time_left >= MIN_HUNT
-        return self.results.trials(TESTS, test) > 0 and self._cost(part, check, test) <= time_left
+        return self.results.trials(TESTS, test) > 0 and self.cost(part, check, test) <= time_left
 
     def _is_urgent(self, longest: float, total: float, time_left: float) -> bool:
         """Whether trials of `total` seconds fit into the time, but the longest one might not fit as the last one."""
@@ -130,12 +132,12 @@ class Planner:
         if check == HUNT:
             limit = FIRST_HUNTS * time_left * self.cores / sum(bool(self._due(other, HUNT)) for other in self.parts)
             return self._job(part, HUNT, [first], min(max(limit, MIN_JOB), time_left), is_first_hunt=True)
-        tests, total = [first], self._cost(part, check, first)
+        tests, total = [first], self.cost(part, check, first)
         for test in (test for other, _, test in trials[1:] if other == part):
-            if total + self._cost(part, check, test) > self._job_seconds(time_left):
+            if total + self.cost(part, check, test) > self._job_seconds(time_left):
                 break
             tests.append(test)
-            total += self._cost(part, check, test)
+            total += self.cost(part, check, test)
         return self._job(part, check, tests, total)
 
     def _due(self, part: Part, check: Check) -> list[str]:
@@ -171,9 +173,10 @@ class Planner:
         tried = [t for t in self._possible(part, check) if self.results.trials(check, t) and t not in part.scenarios]
         if check == HUNT:
             return self._job(part, HUNT, tried, seconds) if tried and seconds >= MIN_HUNT else None
-        failed = {finding.record.test for finding in self.results.findings_in(part) if finding.level == "failure"}
+        failures = [finding.record for finding in self.results.findings_in(part) if finding.level == "failure"]
+        failed = {record.test for record in failures if record.cause != "paper"}  # a listed rule hides nothing
         tried = [test for test in tried if test not in failed]
-        costs = {test: cost for test in tried if (cost := self._cost(part, check, test)) <= time_left}
+        costs = {test: cost for test in tried if (cost := self.cost(part, check, test)) <= time_left}
         running = self._running()
         used = {test: self.results.effort(check, test).seconds + running[check, test] * costs[test] for test in costs}
         tests: list[str] = []
@@ -193,7 +196,7 @@ class Planner:
         """Plan a trial on real threads that ends within `time_left`. The trials that the verdict needs come first."""
         check = next(check for check in self.checks if check.name == REAL.name)
         for part, test in [*self._needed_on_real_threads(check), *self._optional_on_real_threads(check)]:
-            if (cost := self._cost(part, check, test)) <= time_left:
+            if (cost := self.cost(part, check, test)) <= time_left:
                 return self._job(part, check, [test], cost)
         return None
 
@@ -249,7 +252,7 @@ class Planner:
         trials = []
         for test in tests:
             effort = self.results.effort(check, test)
-            trials.append(Key(test, effort.next_seed))
+            trials.append(Key(test, 0 if test in part.scenarios else effort.next_seed))
             effort.next_seed += 1
         recorded = self.results.recorded.get(part.name, {})
         return Job(part, check, tuple(trials), seconds, is_first_hunt=is_first_hunt, recorded=recorded)
@@ -258,7 +261,7 @@ class Planner:
         used = sum(effort.seconds for efforts in self.results.efforts.values() for effort in efforts.values())
         return min(max(JOB_SHARE * used, MIN_JOB), MAX_JOB, time_left)
 
-    def _cost(self, part: Part, check: Check, test: str) -> float:
+    def cost(self, part: Part, check: Check, test: str) -> float:
         """Estimate the seconds of a trial: from the test's own trials, or else from those of the part's other tests."""
         if check == HUNT:
             return MAX_JOB
@@ -267,7 +270,7 @@ class Planner:
         if check.name == REAL.name:
             return self.results.effort(TESTS, test).duration or REAL_SECONDS
         known = [other for other in part.tests if self.results.trials(TESTS, other)]
-        plain = [self._cost(part, TESTS, other) for other in ([test] if test in known else known)]
+        plain = [self.cost(part, TESTS, other) for other in ([test] if test in known else known)]
         return self._slowdown(check) * statistics.mean(plain) if plain else MIN_JOB
 
     def _slowdown(self, check: Check) -> float:
@@ -276,7 +279,7 @@ class Planner:
         Short tests mostly show the cost of starting, and the estimate matters only for long ones.
         """
         tried = [(part, test) for part in self.parts for test in part.tests if self.results.trials(check, test)]
-        pairs = [(self._cost(p, TESTS, t), self._cost(p, check, t)) for p, t in tried if self.results.trials(TESTS, t)]
+        pairs = [(self.cost(p, TESTS, t), self.cost(p, check, t)) for p, t in tried if self.results.trials(TESTS, t)]
         plain, slowed = max(pairs, default=(0.0, 0.0))
         return slowed / plain if plain >= MIN_TELLING else check.slowdown
 

@@ -1,9 +1,13 @@
-"""The results of --check for one version of a solution. pytest's cache keeps them for the next check."""
+"""The results of --check for one version of a solution.
+
+pytest's cache keeps the passes for the next check. It keeps no finding, because the cause may lie outside the solution
+and be gone by then. The next check repeats the finding's trial instead (labrun.check.repetitions).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import get_args
 
 import msgspec
@@ -32,10 +36,18 @@ class Effort:
 
 
 @dataclass
-class Results:
-    """Everything that all checks of one version of a solution have found."""
+class Passes:
+    """The trials in which a known failure has not come back."""
 
-    version: str  # a digest of the solution, the tests and the lab
+    seeds: list[int] = field(default_factory=list)
+    seconds: float = 0.0  # of real time, for all of them
+
+
+@dataclass
+class Results:
+    """The findings of this check, and the trials of all checks of one version of a solution."""
+
+    version: str  # a digest of the code of the solution, the tests and the lab
     first_seed: int
     runs: int = 0  # of --check
     seconds: float = 0.0  # that these have taken
@@ -47,7 +59,9 @@ class Results:
     unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
     coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
-    to_repeat: list[Finding] = field(default_factory=list)  # findings in an earlier version
+    passes: dict[str, Passes] = field(default_factory=dict)  # by the digest of a known failure
+    data: dict[str, str] = field(default_factory=dict)  # a digest of each other file that the code names, by its path
+    outputs: set[str] = field(default_factory=set)  # those that have changed during a check, such as a log
 
     def tally(self, check: Check) -> Tally:
         return self.tallies.setdefault(check.name, Tally())
@@ -59,16 +73,25 @@ class Results:
         """Return the number of a test's trials with a verdict, or of a hunt's scenarios."""
         return self.effort(check, test).scenarios or len(self.tally(check).verdicts.get(test, ()))
 
-    def add(self, part: Part, check: Check, outcome: Outcome) -> None:
-        """Add a trial, a hunt, or a scenario of a hunt that goes on."""
-        record = outcome.record
-        if record.cause != "load" and not self._is_reported(part, outcome):
-            known = {finding.key for finding in self.findings}
-            self.findings += [finding for finding in findings_of(outcome, part, check) if finding.key not in known]
+    def add_findings(self, part: Part, check: Check, outcome: Outcome) -> list[Finding]:
+        """Return the findings of a trial, a hunt or a scenario, and keep the new ones."""
         self.recorded.setdefault(part.name, {}).update(outcome.recorded)
-        if outcome.scenario:
-            return
-        if self.tally(check).add(record, part.extended_rules, part.newest_rules) and record.cause != "load":
+        if outcome.record.cause == "load" or self._is_reported(part, check, outcome):
+            return []
+        findings = list(findings_of(outcome, part, check))
+        known = {finding.key for finding in self.findings}
+        self.findings += [finding for finding in findings if finding.key not in known]
+        return findings
+
+    def count(self, part: Part, check: Check, outcome: Outcome) -> None:
+        """Count a trial or a whole hunt. The verdict replaces an earlier pass with the same seed."""
+        record, tally = outcome.record, self.tally(check)
+        if record.passed and outcome.listed_rules:
+            record = record.changed(outcome="failed", cause="paper")
+        record = record.changed(broken_rules=(*record.broken_rules, *outcome.listed_rules))
+        if record.cause != "load" and tally.count(record.test, [record.trial]).passed:
+            del tally.verdicts[record.test][record.trial]
+        if tally.add(record, part.extended_rules, part.newest_rules) and record.cause != "load":
             effort = self.effort(check, record.test)
             effort.seconds += record.elapsed
             effort.duration = max(effort.duration, record.seconds or 0.0)
@@ -76,10 +99,12 @@ class Results:
             effort.failures += outcome.failures
             self._add_limits(part, outcome)
 
-    def _is_reported(self, part: Part, outcome: Outcome) -> bool:
-        """A hunt has reported its scenarios one by one. That lacks a failure that did not occur in the repetition."""
+    def _is_reported(self, part: Part, check: Check, outcome: Outcome) -> bool:
+        """Whether this is the end of a hunt that has reported its scenarios one by one."""
+        if check != HUNT or outcome.scenario:
+            return False
         has_failure = any((f.part, f.check, f.level) == (part.name, HUNT.name, "failure") for f in self.findings)
-        return bool(outcome.scenarios or outcome.record.story) and (outcome.record.passed or has_failure)
+        return outcome.record.passed or (has_failure and bool(outcome.record.story))
 
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
         """Note what a trial or a hunt could not check, and what has slowed it down."""
@@ -94,6 +119,8 @@ class Results:
 
     def may_be_unwritten(self, part: Part) -> bool:
         """Whether a part's first test has failed its own checks in all trials so far."""
+        if part.tests[0] in part.scenarios:
+            return False
         trials = self.tally(TESTS).count(part.tests[0], failures=["failure"])
         return part.is_whole and trials.failed == trials.known > 0
 
@@ -117,6 +144,11 @@ class Results:
         )
         return found[:1] if self.is_unwritten(part) else found
 
+    def listed_rules(self, part: Part) -> frozenset[str]:
+        """Return the rules for which a part has a failure."""
+        records = [finding.record for finding in self.findings_in(part) if finding.level == "failure"]
+        return frozenset(rule for record in records if record.cause == "paper" for rule in record.broken_rules[:1])
+
     def has_failed(self, *parts: Part) -> bool:
         return any(finding.level == "failure" for part in parts for finding in self.findings_in(part))
 
@@ -124,25 +156,43 @@ class Results:
         """Return a finding for each mistake, the earliest part first."""
         return one_for_each_mistake([finding for part in self.reached(parts) for finding in self.findings_in(part)])
 
+    def note_outputs(self, data: dict[str, str]) -> None:
+        """Compare the data files at the end of a check with those at its beginning."""
+        self.outputs.update(_changed(self.data, data))
 
-def load(cache: pytest.Cache | None, key: str, fresh: Results, *, start_again: bool) -> Results:
-    """Return the saved results if they are of the same version. Otherwise return `fresh`, with findings to repeat."""
+    def continues_in(self, fresh: Results) -> bool:
+        """Whether these results still hold for the files and tests of a new check."""
+        has_same_names = all(self.addresses.get(test, address) == address for test, address in fresh.addresses.items())
+        return self.version == fresh.version and has_same_names and _changed(self.data, fresh.data) <= self.outputs
+
+    def forget_failed_tests(self) -> None:
+        """Let each test start again in the checks in which it has failed."""
+        for check, efforts in self.efforts.items():
+            tally = self.tallies.get(check, Tally())
+            for test, effort in efforts.items():
+                if effort.failures or tally.count(test).failed:
+                    tally.verdicts.pop(test, None)
+                    efforts[test] = Effort(effort.next_seed)
+
+
+def _changed(before: dict[str, str], after: dict[str, str]) -> set[str]:
+    return {path for path, _ in before.items() ^ after.items()}
+
+
+def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
+    """Return the saved passes if they are of the same version. Otherwise return `fresh`."""
     try:
         saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results, str_keys=True)
     except msgspec.ValidationError:  # there are none, or another release has saved them
         return fresh
-    if start_again:
+    if not saved.continues_in(fresh):
         return fresh
-    has_same_names = all(saved.addresses.get(test, address) == address for test, address in fresh.addresses.items())
-    if saved.version == fresh.version and has_same_names:
-        saved.addresses |= fresh.addresses
-        return saved
-    fresh.to_repeat = one_for_each_mistake(
-        sorted([*saved.findings, *saved.to_repeat], key=lambda f: (f.part, ORDER.index(f.check)))
-    )
-    return fresh
+    saved.addresses |= fresh.addresses
+    saved.data = fresh.data
+    saved.forget_failed_tests()
+    return saved
 
 
 def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
     if cache is not None:
-        cache.set(key, msgspec.to_builtins(results, str_keys=True))
+        cache.set(key, msgspec.to_builtins(replace(results, findings=[], recorded={}), str_keys=True))

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from labrun.check.checks import HUNT, TESTS, Check, Part
+from labrun.check.checks import HUNT, Check, Part
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
-from labrun.check.planner import MIN_JOB, Planner
+from labrun.check.planner import Planner
+from labrun.check.repetitions import Repetitions
 from labrun.check.results import Results
+from labrun.known_failures.store import KnownFailures
+from labrun.record import Record
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Skip
 
 POLL = 0.05  # s
 OVERTIME = 5.0  # s for which jobs may go on after the time is over
 HUNT_OVERTIME = 20.0  # a hunt that is late may have found a failure, which it explains
-MAX_REPETITIONS = 12
 REAL_PER_CORE = 2  # jobs on real threads
 
 
@@ -37,19 +39,22 @@ class Runner:
     start: Callable[[Job], RunningJob]
     progress: Callable[[float], None]  # gets the seconds that are left
     interruptions: Interruptions
+    store: KnownFailures
+    solutions: Mapping[str, str]  # see Repetitions
     uses_all_time: bool = True  # unless a trial fails
-    last_failures: Sequence[Key] = ()  # the tests and seeds of the user's last run
+    starts_afresh: bool = False  # without repeating the known failures
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
     obstacles: dict[str, str] = field(default_factory=dict, init=False)  # by test: why it cannot give a verdict
     retries: int = field(default=0, init=False)  # of jobs whose process has ended too early
-    unjudged: int = field(default=0, init=False)  # trials for which the machine was too busy
+    has_verdict: bool = field(default=False, init=False)  # whether a trial of this run has one
+    unjudged: list[Record] = field(default_factory=list, init=False)  # trials for which the machine was too busy
 
     def __post_init__(self) -> None:
         self.planner = Planner(self.parts, self.checks, self.results, self.cores, self.graded, self.uses_all_time)
         self._running: list[RunningJob] = []
         self._end = 0.0
-        self._repetitions = self._plan_repetitions()
+        self.repetitions = Repetitions(self.planner, self.store, self.solutions, self.starts_afresh)
 
     def run(self, seconds: float) -> None:
         """Run for about `seconds`. However it ends, no job runs afterwards, and the results are complete."""
@@ -69,18 +74,6 @@ class Runner:
     def _time_left(self) -> float:
         return self._end - time.monotonic()
 
-    def _plan_repetitions(self) -> list[Job]:
-        """Plan the selected trials that have failed in the user's last run, or shown a mistake before a change."""
-        trials = [(TESTS.name, key, 0) for key in self.last_failures if key not in self.results.tally(TESTS)]
-        trials += [(finding.check, finding.record.key, finding.scenario) for finding in self.results.to_repeat]
-        return [
-            Job(part, check, (key,), MIN_JOB, is_repetition=True, scenario=scenario)
-            for name, key, scenario in dict.fromkeys(trials)
-            for part in self.parts
-            for check in self.checks
-            if check.name == name and key.test in part.tests_of(check)
-        ][:MAX_REPETITIONS]
-
     # --- jobs ---
 
     def _fill_cores(self) -> None:
@@ -88,10 +81,10 @@ class Runner:
         if time_left <= 0:
             return
         while self._count(real=False) < self.cores:
-            if not self._start(self._repetitions.pop(0) if self._repetitions else planner.next_job(time_left)):
+            if not self._start(self.repetitions.next_job(time_left, is_real=False) or planner.next_job(time_left)):
                 break
         while self._count(real=True) < REAL_PER_CORE * self.cores:
-            if not self._start(planner.real_job(time_left)):
+            if not self._start(self.repetitions.next_job(time_left, is_real=True) or planner.real_job(time_left)):
                 break
 
     def _stop_needless_jobs(self) -> None:
@@ -105,6 +98,7 @@ class Runner:
 
     def _start(self, job: Job | None) -> bool:
         if job:
+            job = replace(job, listed_rules=self.results.listed_rules(job.part))
             running = self.start(job)
             self._running.append(running)
             self.planner.busy[job] = running.waiting
@@ -138,7 +132,7 @@ class Runner:
         return sum(len(running.waiting) for running in self._running)
 
     def _take_outcomes(self, running: RunningJob) -> list[Key]:
-        """Count the new outcomes. Return the trials in which a server's process has ended: it may have been killed."""
+        """Count the new outcomes. Return the doubtful trials, which run again."""
         job, outcomes, doubtful = running.job, running.new_outcomes(), []
         if outcomes and self.interruptions.has_file_changed():
             return []
@@ -146,23 +140,29 @@ class Runner:
             if isinstance(outcome, Skip):
                 self.obstacles.setdefault(outcome.key.test, outcome.reason)
                 self.planner.impossible.add((job.check.name, outcome.key.test))
-            elif outcome.record.cause == "exit" and not job.is_retry:
+            elif _is_doubtful(job, outcome):
                 doubtful.append(outcome.key)
             else:
                 self._add(job, outcome)
         return doubtful
 
     def _add(self, job: Job, outcome: Outcome) -> None:
-        results, key = self.results, (job.check.name, outcome.key, job.scenario)
+        results, record = self.results, outcome.record
         known = len(results.findings)
-        if outcome.scenario or not (job.check == HUNT and job.scenario):  # a repeated scenario is no hunt
-            results.add(job.part, job.check, outcome)
-        if any(new in results.mistakes(self.parts) for new in results.findings[known:]):
+        findings = results.add_findings(job.part, job.check, outcome)
+        if _counts_in_table(job, outcome):
+            results.count(job.part, job.check, outcome)
+        is_new_mistake = any(new in results.mistakes(self.parts) for new in results.findings[known:])
+        if is_new_mistake:
             self.planner.note_new_mistake(job.part)
-        if job.is_repetition:
-            results.to_repeat = [f for f in results.to_repeat if (f.check, f.record.key, f.scenario) != key]
-        if outcome.record.cause == "load":
-            self.unjudged += 1
+        if is_new_mistake or any(finding.level != "warning" for finding in findings):
+            self.repetitions.remember(job, outcome)
+        if job.repeats:
+            self.repetitions.note(job, outcome, findings)
+        if record.cause == "load":
+            self.unjudged.append(record)
+        else:
+            self.has_verdict = True
 
     def _examine_end(self, running: RunningJob) -> list[Key]:
         """Return the trials that an ended job has left for a retry. Only a second crash is the solution's fault."""
@@ -182,5 +182,20 @@ class Runner:
         del self.planner.busy[running.job]
         try:
             self._take_outcomes(running)
+            failure = running.unexplained()
+            if failure and not _is_doubtful(running.job, failure) and not self.interruptions.has_file_changed():
+                self._add(running.job, failure)
         finally:
             running.close()
+
+
+def _is_doubtful(job: Job, outcome: Outcome) -> bool:
+    """Whether a server's process has ended for the first time. The machine may have killed it."""
+    return outcome.record.cause == "exit" and "--isolate" in job.way and not job.is_retry
+
+
+def _counts_in_table(job: Job, outcome: Outcome) -> bool:
+    """A single scenario is no hunt, and a pass in another way cannot stand for the check's own trial."""
+    if outcome.scenario or job.scenarios:
+        return False
+    return job.way == job.check.options or not outcome.record.passed

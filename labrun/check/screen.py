@@ -7,18 +7,22 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+import pytest
+
 from labrpc.harness.wording import counted, joined, listed
 from labrun.check.checks import HUNT, ISOLATED, TESTS, Check, Part
 from labrun.check.estimate import Estimate, estimate
 from labrun.check.findings import Finding
+from labrun.check.repetitions import Repetition
 from labrun.check.runner import Runner
 from labrun.command_line import shell
 from labrun.command_line.options import MAX_CHECK
 from labrun.items.identities import WITHOUT_FIXTURE
 from labrun.items.last_screen import fit_failure, rows_of
 from labrun.items.wrapping import wrap
+from labrun.known_failures.store import MIN_TRIES
 from labrun.scoring import Policy
-from labrun.trials_table import table
+from labrun.trials_table import excused_lines, table
 
 MAX_NAMES = 3  # of tests in a sentence
 MAX_ENTRY = 20  # rows
@@ -37,7 +41,7 @@ class Screen:
 
     runner: Runner
     policy: Policy | None
-    solution_options: Sequence[str]  # the options that name the solution, with their values
+    solution_options: Sequence[str]  # Settings.repeatable
     selection: Sequence[str]  # the paths, -m and -k of this run
     next_part: str  # the part to write after the selected ones, or ""
     other_tests: Sequence[str] = ()  # that are selected, but lack the lab's fixture
@@ -53,6 +57,45 @@ class Screen:
         return any(finding.level != "warning" for finding in self.mistakes)
 
     @property
+    def is_done(self) -> bool:
+        runner = self.runner
+        if self.mistakes or self.obstacles or runner.interruptions.changed_file:
+            return False
+        return not (self._has_trials_left or self._partial_parts)
+
+    @property
+    def _has_trials_left(self) -> bool:
+        has_run_nothing = not (self.runner.has_verdict or self.runner.obstacles)
+        return bool(self._gaps() or self.runner.errors or self._unrepeated or has_run_nothing)
+
+    @property
+    def _partial_parts(self) -> list[str]:
+        return [part.name for part in self.runner.parts if part.name and not part.is_whole]
+
+    @property
+    def _unrepeated(self) -> list[Repetition]:
+        return [repetition for repetition in self.runner.repetitions.open if repetition.test not in self.obstacles]
+
+    @property
+    def status(self) -> pytest.ExitCode:
+        runner = self.runner
+        if self.is_wrong:
+            return pytest.ExitCode.TESTS_FAILED
+        if runner.interruptions.has_happened:
+            return pytest.ExitCode.INTERRUPTED
+        has_untested_part = not runner.has_verdict or not all(self._trials(part, TESTS) for part in runner.parts)
+        has_open_failure = self._unrepeated and not runner.starts_afresh
+        if runner.errors or self.obstacles or has_untested_part or has_open_failure:
+            return pytest.ExitCode.INTERNAL_ERROR
+        return pytest.ExitCode.OK
+
+    @property
+    def colour(self) -> str:
+        if self.is_wrong:
+            return "red"
+        return "green" if self.is_done else "yellow"
+
+    @property
     def title(self) -> str:
         results = self.runner.results
         runs = f" in {results.runs} runs" if results.runs > 1 else ""
@@ -66,8 +109,10 @@ class Screen:
 
     def lines(self, width: int) -> list[str]:
         """Return the lines below the title."""
-        notes = [*self._points(), *self._limits(), *self._notes()]
-        entries = [row for number, finding in enumerate(self.mistakes, 1) for row in _entry(number, finding, width)]
+        notes = [*self._points(), *self._limits(), *self._notes(), *self._known_failures()]
+        entries = []
+        for number, finding in enumerate(self.mistakes, 1):
+            entries += ["", f" {title_of(number, finding)} ".center(width, "="), *entry_lines(finding, width)]
         return [
             *self._table(width),
             *(row for note in notes for row in wrap(note, width)),
@@ -121,7 +166,8 @@ class Screen:
         if not self._trials(part, TESTS):
             return "not run"
         lacks_trials = any(self.runner.planner.untried(part, check) for check in self.runner.checks)
-        return "nothing yet" if lacks_trials else "nothing found"
+        has_open_failure = any(repetition.part == part for repetition in self._unrepeated)
+        return "nothing yet" if lacks_trials or has_open_failure else "nothing found"
 
     # --- points ---
 
@@ -174,7 +220,8 @@ class Screen:
         if ISOLATED.name not in [check.name for check in runner.checks]:
             yield "could not run: isolated servers, as in grading; they need Linux, macOS or WSL"
         if runner.unjudged:
-            yield f"the machine was too busy to judge {counted(runner.unjudged, 'trial')} on real threads"
+            yield f"the machine was too busy to judge {counted(len(runner.unjudged), 'trial')} on real threads"
+            yield from excused_lines(runner.unjudged)
         if runner.retries and not (runner.errors or self.is_wrong):
             yield f"started {counted(runner.retries, 'job')} again, because a process ended early or was killed"
         if unwritten := next(filter(results.is_unwritten, runner.parts), None):
@@ -185,6 +232,18 @@ class Screen:
             yield f"optional, and not checked: {listed(list(self.optional_tests), MAX_NAMES)}. To check one: {command}"
         if gaps := self._gaps():
             yield f"did not {'run' if runner.interruptions.has_happened else 'fit into the time'}: {'; '.join(gaps)}"
+
+    def _known_failures(self) -> Iterator[str]:
+        """Say what has become of the earlier failures, unless their test has a new finding."""
+        results = self.runner.results
+        with_finding = {(finding.check, finding.record.test) for finding in results.findings}
+        gone = [each for each in self.runner.repetitions.gone if (each.check.name, each.test) not in with_finding]
+        if gone:
+            trials = counted(sum(len(repetition.passes.seeds) for repetition in gone), "trial")
+            yield f"failed earlier, but has not come back in {trials}: {_list_repetitions(gone)}"
+        if self._unrepeated and not self.is_wrong:
+            why = "is not repeated with --seed" if self.runner.starts_afresh else "needs more trials"
+            yield f"failed earlier, and {why}: {_list_repetitions(self._unrepeated)}"
 
     def _obstacles(self) -> Iterator[str]:
         tests: dict[str, list[str]] = {}
@@ -210,7 +269,10 @@ class Screen:
 
     def _next_check(self) -> list[str]:
         """Return the option for a check that has the time for all remaining trials."""
-        minutes = math.ceil(self.runner.planner.seconds_for_first_round() / 60)
+        runner = self.runner
+        costs = [MIN_TRIES * runner.repetitions.cost(repetition) for repetition in self._unrepeated]
+        seconds = runner.planner.seconds_for_first_round() + max([sum(costs) / runner.cores, *costs])
+        minutes = math.ceil(seconds / 60)
         is_enough = 60 * minutes <= MAX_CHECK or self.runner.interruptions.has_happened
         return ["--check"] if is_enough else ["--check", str(60 * minutes)]
 
@@ -223,12 +285,12 @@ class Screen:
             verdict = "Not done:" if self.is_wrong else "Nothing failed, but the list has"
             found = joined(_count_levels(mistakes))
             return [f"{verdict} {found}. After your changes, run:", shell.join([*again, "--check"])]
-        if self._gaps() or self.runner.errors:
+        if self._has_trials_left:
             return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, *self._next_check()])]
         if self.obstacles:
             command = [*again, "--sim", "-ra"]
             return ["Nothing failed, but some tests were not checked. Next, run them as usual:", shell.join(command)]
-        if partial := [part.name for part in self.runner.parts if part.name and not part.is_whole]:
+        if partial := self._partial_parts:
             command = ["pytest", "-m", " or ".join(partial), *self.solution_options, "--check"]
             return ["Nothing found in the selected tests. Next, check all tests:", shell.join(command)]
         done = "Done, as far as these checks can tell."
@@ -240,13 +302,30 @@ class Screen:
         return [f"{done} To search for rarer mistakes:", shell.join([*again, "--check", "600"])]
 
 
-def _entry(number: int, finding: Finding, width: int) -> list[str]:
+def title_of(number: int, finding: Finding) -> str:
+    part = f"{finding.part}, " if finding.part else ""
+    where = "a hunt" if finding.check == HUNT.name else f"{finding.record.test} {WAYS[finding.check]}"
+    return f"{number}. {part}{finding.level} in {where}"
+
+
+def entry_lines(finding: Finding, width: int) -> list[str]:
     """Show a finding as a run of the tests shows its first failure."""
-    record = finding.record
-    where = "a hunt" if finding.check == HUNT.name else f"{record.test} {WAYS[finding.check]}"
-    title = f" {number}. {finding.part and f'{finding.part}, '}{finding.level} in {where} ".center(width, "=")
-    screen = fit_failure(record, finding.text, width, MAX_ENTRY)
-    return ["", title, *screen.message, *rows_of(screen.sections, width)]
+    note = []
+    if finding.listed_rules:
+        rules = joined(f'"{rule}"' for rule in finding.listed_rules)
+        note = wrap(f"(this may be an effect of another entry: its trial also broke {rules})", width)
+    screen = fit_failure(finding.record, finding.text, width, MAX_ENTRY - len(note))
+    return [*screen.message, *note, *rows_of(screen.sections, width)]
+
+
+def _list_repetitions(repetitions: Sequence[Repetition]) -> str:
+    names = []
+    for repetition in repetitions:
+        if repetition.check == HUNT:
+            names.append(f"a scenario of {repetition.part.name}")
+        else:
+            names.append(f"{repetition.test} {WAYS[repetition.check.name]}")
+    return listed(list(dict.fromkeys(names)), MAX_NAMES)
 
 
 def _count_levels(findings: Sequence[Finding]) -> list[str]:

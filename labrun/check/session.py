@@ -13,33 +13,38 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.wording import joined, listed
-from labrun.catalog import LABS
+from labrun.catalog import LABS, PARTS, lab_of_part
 from labrun.catalog.own import FILE_NAME, own_lab_around
 from labrun.catalog.record import Lab
 from labrun.check import results as saved_results
-from labrun.check.checks import HUNT, Part, checks_for
+from labrun.check.checks import HUNT, Part, checks_for, name_in_check
 from labrun.check.estimate import graded_tests, read_policy
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
+from labrun.check.junit import junit_reports
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
 from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
+from labrun.command_line.chosen_solutions import own_lab
 from labrun.command_line.collection import is_named, names_in_part
 from labrun.command_line.options import MAX_CHECK, get_option
 from labrun.command_line.pytest_settings import setting_words
-from labrun.command_line.seeds import failed_seeds
+from labrun.command_line.seeds import known_failures
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
+from labrun.known_failures.old_releases import OldFailures
+from labrun.known_failures.store import digest, name_solution
 from labrun.lab_files import HOME, MANIFEST
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
-from labrun.trial_id import Key
+from labrun.trial_id import hunt_of
 from labrun.trials.tools import tools_of
 from labrun.version import lab_version
 
+CODE = (".py", ".toml")  # the suffixes of files that are no data
 CONFTEST = "conftest.py"
 FILES_OF_TESTS = ("test_*.py", "*_test.py", CONFTEST, FILE_NAME)
 SECONDS_BETWEEN_LINES = 0.25  # of progress
@@ -102,13 +107,17 @@ class CheckSession:
         config, s = self._config, get_settings(self._config)
         assert s.check is not None
         parts, files = _parts_of(items), self._files(items)
-        interruptions = Interruptions(
-            {file for file in files if file.suffix in (".py", ".toml")}
-        )  # before the files are read
-        self._addresses = {item.stash[TRIAL].test: item.stash[TRIAL].address for item in items}
-        cache, key = getattr(config, "cache", None), self._cache_key()
-        fresh = Results(self._version(files), s.seeds.first, addresses=self._addresses)
-        results = saved_results.load(cache, key, fresh, start_again=get_option(config, "--seed") is not None)
+        code = {file for file in files if file.suffix in CODE}
+        interruptions = Interruptions(code)  # before the files are read
+        self._addresses = {_name_of(item): item.stash[TRIAL].address for item in items}
+        cache, key, store = getattr(config, "cache", None), self._cache_key(), known_failures(config)
+        if cache:
+            old = OldFailures(cache, store, config.rootpath, self._main_files_in_part)
+            old.move_for_check(key, [part.name for part in parts if part.has_hunt])
+        results = Results(self._version(code), s.seeds.first, addresses=self._addresses, data=_digests(files - code))
+        starts_afresh = get_option(config, "--seed") is not None
+        if not starts_afresh:
+            results = saved_results.load(cache, key, results)
         checks, graded = checks_for(parts, self._policy), graded_tests(self._policy) if self._policy else set()
         runner = Runner(
             parts,
@@ -119,8 +128,10 @@ class CheckSession:
             self._start,
             self._progress,
             interruptions,
+            store,
+            self._solution_names(items, parts),
             uses_all_time=s.check != math.inf,
-            last_failures=self._last_failures(),
+            starts_afresh=starts_afresh,
         )
         next_part = self._part_after(parts, items)
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
@@ -131,18 +142,25 @@ class CheckSession:
                 runner.run(s.check if runner.uses_all_time else MAX_CHECK)
             finally:  # a closed terminal raises an error
                 results.runs, results.seconds = results.runs + 1, results.seconds + time.monotonic() - began
+                results.note_outputs(_digests(self._files(items) - code))
                 saved_results.save(cache, key, results)
         self._replace_line("")
 
-    def _last_failures(self) -> list[Key]:
-        """Return the first seed with which each selected test has failed in the user's last run."""
-        seeds = failed_seeds(self._config) if get_option(self._config, "--seed") is None else {}
-        return [Key(test, seeds[address][0]) for test, address in self._addresses.items() if address in seeds]
+    def _solution_names(self, items: Sequence[pytest.Item], parts: Sequence[Part]) -> dict[str, str]:
+        """Return the store's name for the solution of each test and hunt."""
+        solutions = get_settings(self._config).solutions
+        files = {_name_of(item): solutions.of(_lab_of(item)).main_files for item in items}
+        files |= {hunt_of(part.name): self._main_files_in_part(part.name) for part in parts if part.has_hunt}
+        return {test: name_solution(files[test], self._config.rootpath) for test in files}
+
+    def _main_files_in_part(self, part: str) -> list[Path]:
+        s = get_settings(self._config)
+        is_of_catalog = part in PARTS and not own_lab(self._config)
+        return s.solutions.of(lab_of_part(part) if is_of_catalog else s.lab).main_files
 
     def _cache_key(self) -> str:
         s = get_settings(self._config)
-        files = [solution.file for solution in s.solutions.of(s.lab)]
-        return f"lab/check/{zlib.crc32(str(files).encode()):08x}"
+        return f"lab/check/{zlib.crc32(str(s.solutions.of(s.lab).main_files).encode()):08x}"
 
     def _files(self, items: Sequence[pytest.Item]) -> set[Path]:
         """Return the files on which the results depend, apart from the lab's: the solution and the tests."""
@@ -152,12 +170,9 @@ class CheckSession:
         return files | _files_of_tests({item.path for item in items}, self._config.rootpath)
 
     def _version(self, files: Iterable[Path]) -> str:
-        """Return a digest of these files, the lab and the way of grading."""
-        digest = hashlib.sha256(f"{lab_version()} {self._policy and self._policy.mode}".encode())
-        for file in sorted(files):
-            with contextlib.suppress(OSError):  # the first trial reports it
-                digest.update(hashlib.sha256(file.read_bytes()).digest())
-        return digest.hexdigest()
+        """Return a digest of these files, the lab, pytest's settings and the way of grading."""
+        mode = self._policy.mode if self._policy else ""
+        return digest([lab_version(), mode, setting_words(self._config), list(_digests(files).values())])
 
     def _part_after(self, parts: Sequence[Part], items: Sequence[pytest.Item]) -> str:
         """Return the part that follows the selected ones in their lab, if the student has its tests and needs it."""
@@ -209,17 +224,13 @@ class CheckSession:
         screen = self._screen
         if screen is None:
             return
-        if screen.is_wrong:
-            session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        elif screen.runner.interruptions.has_happened:
-            session.exitstatus = pytest.ExitCode.INTERRUPTED
-        elif screen.runner.errors or screen.obstacles:
-            session.exitstatus = pytest.ExitCode.INTERNAL_ERROR
+        session.exitstatus = session.exitstatus or screen.status  # an error of the check itself stays
+        pytest_internals.add_to_junit(self._config, junit_reports(screen))
         if reporter := self._config.pluginmanager.getplugin("terminalreporter"):
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
 
     def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
-        reporter.write_sep("=", screen.title, **{"red" if screen.is_wrong else "green": True})
+        reporter.write_sep("=", screen.title, **{screen.colour: True})
         for line in screen.lines(terminal_width(self._config)):
             reporter.write_line(line)
 
@@ -251,7 +262,8 @@ def _parts_of(items: Sequence[pytest.Item]) -> list[Part]:
 
 def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     lab = _lab_of(items[0])
-    tests = tuple(dict.fromkeys(item.stash[TRIAL].test for item in items))
+    scenarios_last = sorted(items, key=lambda item: item.stash[TRIAL].is_scenario)
+    tests = tuple(dict.fromkeys(map(_name_of, scenarios_last)))
     described = lab.part(name)
     has_hunt = lab.has_hunts and described is not None
     rules = tools_of(lab).rules()
@@ -259,7 +271,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     return Part(
         name,
         tests,
-        scenarios=frozenset(item.stash[TRIAL].test for item in items if item.get_closest_marker("hunt")),
+        scenarios=frozenset(_name_of(item) for item in items if item.stash[TRIAL].is_scenario),
         has_hunt=has_hunt,
         is_whole=of_lab <= set(tests) if has_hunt else bool(name) and not items[0].config.option.keyword,
         has_rules=rules is not None,
@@ -267,6 +279,18 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         newest_rules=rules.newest if rules else frozenset(),
         weight=described.weight if described else Part.weight,
     )
+
+
+def _name_of(item: pytest.Item) -> str:
+    return name_in_check(item.stash[TRIAL])
+
+
+def _digests(files: Iterable[Path]) -> dict[str, str]:
+    digests = {}
+    for file in sorted(files):
+        with contextlib.suppress(OSError):  # the first trial reports it
+            digests[str(file)] = hashlib.sha256(file.read_bytes()).hexdigest()
+    return digests
 
 
 def _lab_of(item: pytest.Item) -> Lab:

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from _pytest.assertion.rewrite import rewrite_asserts
 from _pytest.compat import getfuncargnames
+from _pytest.junitxml import xml_key
 from _pytest.mark import expression
 from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 
@@ -164,6 +165,13 @@ def replace_last_line(reporter: pytest.TerminalReporter, show: Callable[[], None
 def count_in_last_line(reporter: pytest.TerminalReporter, words: str, things: Sequence[object]) -> None:
     """Add the number of these things to pytest's last line, as in "5 passed, 2 with a lab warning"."""
     reporter._add_stats(words, things)
+
+
+def add_to_junit(config: pytest.Config, reports: Iterable[pytest.TestReport]) -> None:
+    """Add reports to the file of --junitxml, and to no other output."""
+    if junit := config.stash.get(xml_key, None):
+        for report in reports:
+            junit.pytest_runtest_logreport(report)
 
 
 def show_in_summary_only(report: pytest.TestReport) -> None:

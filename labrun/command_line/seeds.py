@@ -9,13 +9,16 @@ from dataclasses import dataclass
 import pytest
 
 from labrun.command_line.options import get_option
+from labrun.known_failures.old_releases import move_last_run
+from labrun.known_failures.store import KnownFailures
 from labrun.record import Record
 from labrun.trial_id import TrialId
 
 MAX_SEED = 2**31
-SAVED_SEED, SAVED_FAILURES = "lab/seed", "lab/failed"  # keys in pytest's cache
+SAVED_SEED = "lab/seed"  # a key in pytest's cache
 
 _RANDOM_SEED = pytest.StashKey[int]()
+_STORE = pytest.StashKey[KnownFailures]()
 
 
 @dataclass(frozen=True)
@@ -58,19 +61,20 @@ def read_seeds(config: pytest.Config) -> Seeds:
         raise pytest.UsageError(f"--seed {seed}: there is no previous run in this folder")
     if seed == "last":
         return Seeds(int(first))
-    failed = cache.get(SAVED_FAILURES, {})
+    failed = known_failures(config).last_run()
     if not failed:
         raise pytest.UsageError("--seed failed: no trial failed in the previous run")
     return Seeds(int(first), failed)
 
 
-def failed_seeds(config: pytest.Config) -> dict[str, list[int]]:
-    """Return the seeds of the previous run's failed trials, by the addresses of their tests."""
-    cache = getattr(config, "cache", None)
-    if cache is None:
-        return {}
-    seeds = Seeds(cache.get(SAVED_SEED, 0))
-    return {test: list(map(seeds.of, trials)) for test, trials in cache.get(SAVED_FAILURES, {}).items()}
+def known_failures(config: pytest.Config) -> KnownFailures:
+    """Return the project's store of known failures."""
+    if _STORE not in config.stash:
+        cache = getattr(config, "cache", None)
+        config.stash[_STORE] = KnownFailures.in_cache(cache)
+        if cache:
+            move_last_run(cache, config.stash[_STORE])
+    return config.stash[_STORE]
 
 
 def save_seeds(
@@ -91,5 +95,5 @@ def save_seeds(
             trials.discard(record.trial)
         else:
             trials.add(record.trial)
+    known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
     cache.set(SAVED_SEED, seeds.first)
-    cache.set(SAVED_FAILURES, {test: sorted(trials) for test, trials in failed.items() if trials})

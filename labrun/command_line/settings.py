@@ -73,6 +73,7 @@ class Settings:
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
     is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
+    listed_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that its list has already
 
     @property
     def solution(self) -> Solution:
@@ -95,6 +96,22 @@ class Settings:
             return "real time, isolated processes" if self.isolate else "real threads"
         race = " with the race detector" if self.race_share is not None else ""
         return f"virtual time{race}{', isolated processes' if self.isolate else ''}"
+
+    @property
+    def way(self) -> tuple[str, ...]:
+        """The options with which --check repeats a failure of this run. It adds the rules, and has its own limits."""
+        is_race = self.race_share is not None
+        applies = {
+            "--sim": self.sim and not (is_race or self.hunt),
+            "--race": is_race,
+            f"--race-share={self.race_share}": is_race and self.race_share != RACE_SHARE,
+            "--isolate": self.isolate,
+            "--inspect": self.inspect and not self.hunt,  # it inspects all scenarios
+            "--sim-check": self.sim_check,
+            f"--schedule={self.schedule}": self.sim and self.schedule != "random",
+            f"--extended-rules={self.extended_rules}": self.hunt and self.is_graded,
+        }
+        return tuple(option for option in applies if applies[option])
 
     @property
     def header(self) -> str:

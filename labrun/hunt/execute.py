@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
@@ -47,6 +47,7 @@ class Target:
     race_share: float | None = None  # None without the race detector
     extended_rules: ExtendedRules = "all"
     is_graded: bool = False  # a policy's hunt keeps its scenarios in later releases, and so its points
+    listed_rules: set[str] = field(default_factory=set, compare=False)  # see RuleCheck; --check adds more meanwhile
 
     @property
     def test(self) -> str:
@@ -87,6 +88,7 @@ class Target:
             out=lambda line: None,
             paper=True,
             extended_rules=self.extended_rules,
+            listed_rules=frozenset(self.listed_rules),
             schedule=self.schedule,
             race_share=self.race_share,
             keep_journal=keep_journal,
@@ -118,6 +120,7 @@ def execute(
         outcome = trial.outcome()
     if trial.rules:
         outcome.warnings = trial.rules.warnings | outcome.warnings
+        outcome.listed_rules = trial.rules.broken_listed
     if depth != "verdict":
         outcome.symptoms = _symptoms(trial, outcome, error)
     return outcome

@@ -35,6 +35,7 @@ class Outcome:
     has_reached_check: bool = False  # whether the last check has begun
     timed_steps: tuple[Step, ...] = ()  # the scenario's steps, with a pause in ms in place of each wait
     symptoms: Sequence[str] = ()  # of an inspected scenario: a text for each wrong step, warning and failure
+    listed_rules: tuple[str, ...] = ()  # that it has broken, but that --check had listed already
 
     def is_like(self, other: Outcome) -> bool:
         """Whether it has the other outcome's kind of failure, or if both have passed, the kind of its first warning."""

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 import pytest
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Sequence
 
     from labrun.items.item_runner import ItemRunner
+    from labrun.known_failures.store import SavedScenario
     from labrun.record import Record
 
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
@@ -19,5 +20,18 @@ RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 RECORDED = pytest.StashKey[dict[str, tuple[str, str]]]()
 """The symptoms that a recording has explained, each with the test that showed it and its mistake."""
 
-REPORT_SCENARIO: pytest.StashKey[Callable[[Record, str, int], None]] = pytest.StashKey()
-"""In a job of --check: takes the record, the whole message and the number of each scenario with a new symptom."""
+
+class Worker(Protocol):
+    """The connection to --check or the grader, if one of them has started this process (labrun.worker)."""
+
+    is_of_check: bool
+    scenarios: Sequence[SavedScenario]  # that a hunt runs in place of a search
+
+    def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
+        """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""
+
+    def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
+        """Leave a failure for the case that this process ends before it has explained the failure."""
+
+
+WORKER = pytest.StashKey[Worker]()

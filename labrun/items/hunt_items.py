@@ -1,73 +1,36 @@
 """The hunt as a test of pytest: one for each part of the lab, and for each worker of xdist.
 
-Worker k uses the seed of trial k. A failure has a Record like that of any lab test. Its report shows the scenario as a
-lab test for a file of its own. pytest's cache keeps the scenario, and the next hunt with the same options starts with
-it. --check leaves shrinking to this next hunt.
-
-With --inspect, the search records only the changes of fields. A scenario with a new symptom then runs again with a full
-recording, and only that run is reported.
+Worker k uses the seed of trial k. A user's hunt begins with known failures, and ends with the first failure. A hunt of
+--check reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
 """
 
 from __future__ import annotations
 
-import contextlib
-import sys
 import time
-import traceback
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from labrpc.harness.stacks.threads import Place
-from labrpc.harness.wording import counted, shown
-from labrun.catalog import PARTS, lab_of_part
 from labrun.command_line.collection import wanted_labs
 from labrun.command_line.options import Amount
-from labrun.command_line.repeat_command import repeat_command
-from labrun.command_line.settings import get_settings
-from labrun.hunt.execute import Target
+from labrun.command_line.seeds import MAX_SEED, known_failures
 from labrun.hunt.plan import Outcome
-from labrun.hunt.saved import SavedScenarios
-from labrun.hunt.search import Found, Hunt
-from labrun.hunt.steps import Scenario
-from labrun.items import RECORDED, REPORT_SCENARIO, RUNNER
+from labrun.hunt.saved import to_saved
+from labrun.hunt.search import Found
+from labrun.items import RUNNER, WORKER
+from labrun.items.hunt_runner import HuntFailure, HuntRunner
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.record import Record, cause_of, facts_of, message_of
+from labrun.known_failures.old_releases import OldFailures
+from labrun.known_failures.store import KnownFailure, SavedScenario, digest, has_tried_enough, name_solution
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import Window
-from labrun.trials.world_trial import no_output
 from labsim import Unsupported
-from labwatch.findings.explanation import Explanation
 
 __tracebackhide__ = True
-
-SECONDS_BETWEEN_LINES = 0.5  # of progress
-MAX_STACK = 5  # lines
-
-
-class HuntFailure(Exception):
-    """A hunt has found a failure, and has its cause. `details` are further lines of its message."""
-
-    def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
-        where = "in the scenario that failed in the last hunt"
-        if found.number:
-            where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
-        if found.runs or found.is_out_of_time:
-            where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
-        if found.is_out_of_time:
-            where += ", until the time for shrinking was over"
-        if found.origin:
-            where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
-        below = "".join(f"\n  {line}" for line in details)
-        super().__init__(f"{found.outcome.message}{below}\n\n{where}")
-        assert found.outcome.kind is not None
-        self.cause = found.outcome.kind[0]
 
 
 class HuntFile(pytest.File):
@@ -88,7 +51,8 @@ class HuntItem(pytest.Item):
     """The hunt for one part of the lab, in one process."""
 
     def runtest(self) -> None:
-        self.stash[RUNNER] = runner = HuntRunner(self)
+        worker = self.config.stash.get(WORKER, None)
+        self.stash[RUNNER] = runner = CheckHunt(self) if worker and worker.is_of_check else UserHunt(self)
         runner.run()
 
     def reportinfo(self) -> tuple[Path, int | None, str]:
@@ -100,183 +64,156 @@ class HuntItem(pytest.Item):
         return super().repr_failure(excinfo, style)
 
 
-class HuntRunner(ItemRunner):
-    """Runs a hunt. After a failure, `execution` is the trial that failed."""
+class UserHunt(HuntRunner):
+    """The hunt of `pytest --hunt`, and of the grader, which has no store."""
 
     def __init__(self, item: HuntItem) -> None:
-        node = item.stash[TRIAL]
-        super().__init__(item, node, get_settings(item.config))
-        s = self.settings
-        solutions = s.solutions.of(lab_of_part(node.part))
-        self._target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules, s.is_graded)
-        self.hunt = Hunt(self._target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
-        self.hunt.inspect = self._inspect_scenario if s.inspect else None
-        self._report_scenario = item.config.stash.get(REPORT_SCENARIO, None)
-        self._saved = SavedScenarios(getattr(item.config, "cache", None), self._target, self.hunt.seed)
-        self._error: Exception | None = None  # of `execution`
-        self._progress_time = 0.0  # when progress was last shown
-        self.execution = self._target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
+        super().__init__(item)
+        self._store = known_failures(item.config)
+        self._solution = name_solution(self.target.solutions.main_files, item.config.rootpath)
 
-    def run(self) -> None:
-        self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
-        try:
-            with no_output():
-                found = self._search()
-        except KeyboardInterrupt:
-            if self.hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
-                self._repeat_with_journal(self.hunt.last, Window())
-            raise
-        finally:
-            self._clear_progress()
-            hunt = self.hunt
-            if hunt.scenarios:
-                speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
-                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
-        if found:
-            if not self._report_scenario:
-                self._saved.save(found.outcome)
-            self._repeat_with_journal(found.outcome, None if self._report_scenario else Window())
-            raise HuntFailure(found, self._details())
-        self._show_coverage()
-        if hunt.warned:
-            self._show_warnings(hunt.warned.outcome)
+    def search(self) -> Found | None:
+        if not self._try_known_failures():
+            self.hunt.run()
+        found, warned = self.hunt.found, self.hunt.warned
+        if found and not found.outcome.listed_rules:
+            self._remember(replace(self.save(found.outcome, found.number), is_shrunk=True))
+        elif warned and warned.number:
+            self._remember(to_saved(warned.outcome, self.hunt.seed, 0))
+        return found
 
-    def _show_coverage(self) -> None:
-        """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
-        coverage, habits = self.hunt.coverage, self._target.habits
-        reached = sum(tries.is_reached for tries in coverage.values())
-        untried = sum(not tries.count for tries in coverage.values())
-        self.print_line(f"  {habits.summary}")
-        rest = f"; hunt longer to try {untried} more" if untried else ""
-        self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
-        plan = self._target.plan
-        if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
-            self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
-        for situation, tries in coverage.items():
-            if tries.count and not tries.is_reached:
-                self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
-
-    def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
-        self.execution = self._target.trial(
-            outcome.scenario,
-            outcome.seed,
-            self._target.habits,
-            wait_for_calls=outcome.waited_for_calls,
-            keep_journal=True,
-        )
-        self.execution.window, self._error = window, None
-        try:
-            with no_output():
-                self.execution.run()
-        except Exception as e:
-            self._error = e
-
-    def _rest_of_message(self) -> list[str]:
-        if self._error is None:
-            return []
-        return facts_of(self._error).removeprefix(message_of(self._error).rstrip("\n")).lstrip(":\n ").splitlines()
-
-    def _stack_of_error(self) -> list[str]:
-        """Describe the solution's lines in the traceback of an exception that has ended the scenario or a thread."""
-        error: BaseException | None = self._error
-        if error is not None and cause_of(error) == "died" and error.__cause__ is not None:
-            error = error.__cause__
-        frames = reversed(list(traceback.walk_tb(error.__traceback__))) if error is not None else ()
-        places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
-        return [shown(str(place)) for place in places if self._target.solutions.owns(place.file)][:MAX_STACK]
-
-    def explain(self, error: BaseException | None = None) -> Explanation:
-        return super().explain(error if self._error is None else self._error)
-
-    def _show_warnings(self, shrunk: Outcome) -> None:
-        """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
-        for kind, warning in shrunk.warnings.items():
-            self.warn(kind, warning)
-        self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
-        for line in self._as_test(shrunk).splitlines():
-            self.print_line(line)
-        for kind, warning in self.hunt.warnings.items():
-            if kind not in shrunk.warnings:
-                self.warn(kind, f"in another scenario: {warning}")
-
-    def _as_test(self, outcome: Outcome) -> str:
-        marker = f"seed={outcome.seed}"
-        if self.settings.race_share is not None:
-            marker += f", race={self.settings.race_share}"
-        if self.settings.schedule != "random":
-            marker += f', schedule="{self.settings.schedule}"'
-        return self._target.plan.as_test(outcome.scenario, outcome.lines, marker)
-
-    def _search(self) -> Found | None:
-        """Begin with the saved scenarios. A job of --check repeats one of them, or searches on after a failure."""
-        hunt, saved_scenarios = self.hunt, self._saved.load(self.hunt.amount.scenarios or 0)
-        if self._report_scenario:
-            if hunt.amount.scenarios is None:
-                hunt.run_to_the_limit()
-            elif saved := next(saved_scenarios, None):
-                hunt.try_scenario(saved.scenario, saved.seed)
-            return hunt.found
-        for saved in saved_scenarios:
-            if found := hunt.try_scenario(saved.scenario, saved.seed):
+    def _try_known_failures(self) -> bool:
+        """Run the scenario that the command names, and those of earlier hunts. Return whether the hunt is over."""
+        for failure in self._known_failures():
+            saved = failure.scenario
+            assert saved is not None
+            self.origin = saved
+            if saved.is_listed:
+                if self._try_listed(saved):
+                    return True
+            elif self._fails_again(saved):
                 self.print_line("  the scenario that failed in the last hunt fails again")
-                return found if saved.is_shrunk else hunt.run()
-            self._saved.note_pass(saved)  # not at the end of the hunt, when another process may have saved a new one
-        if hunt.last and not (hunt.warned or self.findings):
+                return saved.is_shrunk
+            elif saved.is_shrunk:  # --check repeats the original scenario, too
+                self._store.drop(failure)
+        if self.hunt.last and not (self.hunt.warned or self.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
-        return hunt.run()
+        return False
 
-    def _inspect_scenario(self, outcome: Outcome, number: int) -> None:
-        """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
-        recorded = self.item.config.stash.setdefault(RECORDED, {})
-        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if symptom not in recorded]
-        if not new:
+    def _known_failures(self) -> list[KnownFailure]:
+        """Return the scenarios that the command names, and then the other shrunk ones."""
+        s, part, number = self.settings, self.node.part, self.hunt.amount.scenarios
+        if cache := getattr(self.item.config, "cache", None):
+            old = OldFailures(cache, self._store, self.item.config.rootpath, lambda _: self.target.solutions.main_files)
+            old.move_hunt(part, s.way, s.schedule, s.race_share)
+            old.move_listed_scenario(part, self.hunt.seed, number or 0)
+        listed, named, shrunk = [], [], []
+        for failure in self._store.of(self._solution):
+            saved = failure.scenario
+            if saved is None or (failure.test, failure.way) != (self.node.test, s.way):
+                continue
+            is_named = (saved.hunt_seed, saved.number) == (self.hunt.seed, number)
+            if is_named and saved.is_listed:
+                listed.append(failure)
+            elif is_named:
+                named.append(failure)
+            elif saved.is_shrunk:
+                shrunk.append(failure)
+        return [*listed, *named, *shrunk]
+
+    def _try_listed(self, saved: SavedScenario) -> bool:
+        """Run a scenario as --check did. If it shows anything, shrink it and return True."""
+        hunt = self.hunt
+        self.target.listed_rules.update(saved.listed_rules)
+        outcome = self.try_saved(saved)
+        if not (hunt.found or hunt.warned or self.findings):
+            self.target.listed_rules.clear()
+            return False
+        self.print_line("  only the scenario that --check has listed runs; for a search, remove --seed")
+        if outcome.listed_rules:
+            self.print_line(f"  it also breaks rules that have their own entries: {', '.join(outcome.listed_rules)}")
+        hunt.amount = Amount(scenarios=0)
+        hunt.run()
+        return True
+
+    def _fails_again(self, saved: SavedScenario) -> bool:
+        began, tries = time.monotonic(), 0
+        while not has_tried_enough(tries, time.monotonic() - began):
+            if self.try_saved(replace(saved, seed=saved.seed + tries)).kind:
+                return True
+            tries += 1
+        return False
+
+    def keep_failure(self, outcome: Outcome, number: int) -> None:
+        if number:
+            self._remember(self.save(outcome, number))
+        super().keep_failure(outcome, number)
+
+    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+        if number and self.findings and not outcome.kind:
+            self._remember(to_saved(outcome, self.hunt.seed, 0))
+
+    def _remember(self, saved: SavedScenario) -> None:
+        self._store.add(KnownFailure(self._solution, self.node.test, self.settings.way, saved), saved.seed)
+
+
+class CheckHunt(HuntRunner):
+    """A job of --check. It repeats the scenarios of its task, or else searches until its time is over."""
+
+    final_window = None  # it has reported its failures already
+
+    def __init__(self, item: HuntItem) -> None:
+        super().__init__(item)
+        self._worker = item.config.stash[WORKER]
+        self._has_kept_failure = True  # it keeps each failure that it inspects
+        self._listed = set(self.settings.listed_rules)
+        self._broken_listed: set[str] = set()
+        self.target.listed_rules.update(self._listed)
+
+    def search(self) -> Found | None:
+        for saved in self._worker.scenarios:
+            self.origin = saved
+            self.target.listed_rules.update(saved.listed_rules)
+            outcome = self.try_saved(saved)
+            self.target.listed_rules.intersection_update(self._listed)
+            if not self._listed.issuperset(outcome.listed_rules):  # only an earlier check has listed the rule
+                self.try_saved(saved)
+        if not self._worker.scenarios:
+            self.hunt.run_to_the_limit()
+        return self.hunt.found
+
+    def inspect_scenario(self, outcome: Outcome, number: int) -> None:
+        super().inspect_scenario(outcome, number)
+        self._broken_listed.update(outcome.listed_rules)
+        if outcome.kind is None:
+            self.hunt.failures += bool(outcome.listed_rules)
             return
-        recorded.update(dict.fromkeys(new, (self.node.test, "")))
-        earlier = self.findings
-        self._repeat_with_journal(outcome, Window())
-        self.inspect(LabTest(), self._error)
-        if self._report_scenario:
-            number = number or self.hunt.amount.scenarios or 1
-            self._saved.save(outcome, number)
-            warnings = {"warnings": tuple(outcome.warnings.values()), "warning_kinds": tuple(outcome.warnings)}
-            record = super().record(self._error).changed(seed=self.hunt.seed, repeat=self._command(number), **warnings)
-            self._report_scenario(record, "\n  ".join([record.message, *self._details()]), number)
-        self.findings = tuple({finding.key: finding for finding in (*self.findings, *earlier)}.values())
+        cause, rule = outcome.kind
+        if cause == "paper":
+            self._listed.add(rule)
+            self.target.listed_rules.add(rule)
 
-    def _details(self) -> list[str]:
-        return self._stack_of_error() or self._rest_of_message()
+    def broken_listed_rules(self) -> tuple[str, ...]:
+        return tuple(sorted(self._broken_listed))
 
-    def _command(self, scenarios: int) -> str:
-        """Return the command that repeats the hunt up to a scenario; 0 stands for the saved one."""
-        scenarios = scenarios or self.hunt.amount.scenarios or 1
-        return repeat_command(self.item.config, replace(self.settings, hunt=Amount(scenarios=scenarios)), self.node)
+    def save(self, outcome: Outcome, number: int) -> SavedScenario:
+        """A repeated scenario keeps its command if nothing differs. Otherwise it gets one that no other entry has."""
+        saved = replace(super().save(outcome, number), is_listed=True)
+        if number or saved == self.origin:
+            return saved
+        content = digest(to_saved(outcome, 0, 0))
+        return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
 
-    def _progress(self, hunt: Hunt) -> None:
-        now = time.monotonic()
-        if now < self._progress_time + SECONDS_BETWEEN_LINES or not sys.__stdout__ or not sys.__stdout__.isatty():
-            return
-        self._progress_time = now
-        if hunt.found:
-            left = f"one fails: shrunk from {hunt.found.first.steps} to {hunt.found.outcome.steps} steps"
+    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+        saved = self.save(outcome, number)
+        if outcome.kind and self.error is None:  # its repetition has ended differently
+            record = self.plain_failure(outcome.kind[0], outcome.message)
         else:
-            left = f"{hunt.left:.0f}{' s' if hunt.amount.scenarios is None else ''} left"
-        self._write(f"\r\x1b[K  {hunt.scenarios} scenarios, {hunt.rate:.0f} a second, {left}")
-
-    def _clear_progress(self) -> None:
-        if self._progress_time:
-            self._write("\r\x1b[K")
-
-    def _write(self, text: str) -> None:
-        capture = self.item.config.pluginmanager.getplugin("capturemanager")
-        with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
-            print(text, end="", file=sys.__stdout__, flush=True)
-
-    def record(self, error: BaseException | None) -> Record:
-        record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
-        if found:
-            return record.changed(story=self._as_test(found.outcome), repeat=self._command(found.number))
-        if self.hunt.scenarios:
-            return record.changed(
-                unchecked=(*map(shown, self._target.habits.unchecked), *self.uninspected), broken=(), broken_rules=()
-            )
-        return record
+            record = ItemRunner.record(self, self.error)
+        record = record.changed(
+            seed=self.hunt.seed,
+            repeat=self.command(saved),
+            warnings=tuple(outcome.warnings.values()),
+            warning_kinds=tuple(outcome.warnings),
+        )
+        self._worker.report_scenario(record, "\n  ".join([record.message, *self.details()]), saved)

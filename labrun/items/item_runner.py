@@ -31,12 +31,13 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings, report_folder
-from labrun.items import RECORDED, time_limit
+from labrun.items import RECORDED, WORKER, time_limit
 from labrun.items.identities import trial_of
 from labrun.items.refused_by_graders import warn_of_grading
-from labrun.items.shared_folder import save_interrupted, share, shared_folder
+from labrun.items.shared_folder import claim, save_interrupted, share, shared_folder
 from labrun.items.trial_report import TrialReport
-from labrun.record import COSTLY, LAB_WARNING, Kind, Record, WordedFinding, cause_of, message_of
+from labrun.items.unexplained import keep_unexplained
+from labrun.record import COSTLY, LAB_WARNING, Cause, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
@@ -130,7 +131,7 @@ class ItemRunner(ABC):
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
         """Complete pytest's report of the item's setup, call or teardown. The call's report describes the trial."""
-        report.sections = [(title, cut(text, MAX_OUTPUT)) for title, text in report.sections]
+        report.sections = [(title, _shorten_output(text)) for title, text in report.sections]
         if report.when != "call" or report.skipped:
             return
         error = call.excinfo.value if call.excinfo else None
@@ -146,18 +147,28 @@ class ItemRunner(ABC):
         deadlock = describe_deadlock(self.execution.trial.threads) if self.execution.trial else ""
         if not deadlock and (self.execution.journal is None or not (s.picture or s.columns or s.watch)):
             return
-        record = Record(
+        record = self.plain_failure("", "interrupted by Ctrl-C").changed(causes=(shown(deadlock),))
+        save_interrupted(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
+
+    def plain_failure(self, cause: Cause, message: str) -> Record:
+        """Return the record of a failure without figures and without an explanation."""
+        return Record(
             nodeid=self.item.nodeid,
             test=self.node.test,
             trial=self.node.trial,
             seed=self.execution.seed,
-            mode=s.mode,
+            mode=self.settings.mode,
+            isolated=self.settings.isolate,
             outcome="failed",
-            message="interrupted by Ctrl-C",
-            causes=(shown(deadlock),),
-            repeat=repeat_command(config, s, self.node),
+            cause=cause,
+            message=message,
+            repeat=repeat_command(self.item.config, self.settings, self.node),
+            excused=tuple(self.excused),
         )
-        save_interrupted(config, TrialReport(config, s, self.execution, record, error).after_ctrl_c())
+
+    def broken_listed_rules(self) -> tuple[str, ...]:
+        """Return the rules that did not fail this item, because --check had listed them already."""
+        return self.execution.rules.broken_listed if self.execution.rules else ()
 
     def rules(self, *, failed: bool) -> RuleCheck | None:
         """The check of the paper's rules, or None if the trial was not checked.
@@ -242,7 +253,8 @@ class LabTestRunner(ItemRunner):
             "paper": s.paper_rules != "off" if s.sim or s.isolate else s.paper_rules in ("warn", "fail"),
             "paper_only_warns": not s.paper,
             "extended_rules": s.extended_rules,
-            "rules_first": self.item.get_closest_marker("hunt") is not None,
+            "listed_rules": s.listed_rules,
+            "rules_first": self.node.is_scenario,
         }
         if not s.sim and not s.isolate:
             return RealTrial(*what, **how)
@@ -306,8 +318,10 @@ class LabTestRunner(ItemRunner):
             self._examine_pass()
             time_limit.restart(self.item)  # for the teardown
             return True
+        self._keep_unexplained(failure)
         if isinstance(failure, TooBusy):
             failure = self._confirm_or_excuse(failure)
+            self._keep_unexplained(failure)
         if self._subtest_error is not None:  # pytest has reported it already, and a hidden run would not show it
             raise failure
         if not isinstance(failure, TooBusy):
@@ -318,6 +332,10 @@ class LabTestRunner(ItemRunner):
             self._prepare_repetition()
             return False
         raise failure
+
+    def _keep_unexplained(self, failure: Exception) -> None:
+        if not pytest_internals.expects_failure(self.item):
+            keep_unexplained(self.item.config, self.plain_failure(cause_of(failure), message_of(failure)))
 
     def _confirm_or_excuse(self, excuse: TooBusy) -> Exception:
         """Return the failure behind an excuse if virtual time shows it, too. Otherwise return the excuse."""
@@ -382,7 +400,7 @@ class LabTestRunner(ItemRunner):
     @property
     def _is_job(self) -> bool:
         """Whether --check or the grader has started this process."""
-        return bool(self.item.config.getoption("lab_job", None))
+        return WORKER in self.item.config.stash
 
     def _prepare_repetition(self) -> None:
         self.busy_runs += 1
@@ -398,9 +416,9 @@ class LabTestRunner(ItemRunner):
             self.inspect(self._lab_test(), error)
 
     def _facts_of_broken_rule(self, rules: RuleCheck) -> tuple[str, ...]:
-        """Repeat a trial that has passed, if it is the first one of its test that breaks this rule."""
+        """Repeat a trial that has passed, if it is the first one of the run that breaks this rule."""
         is_recordable = self.settings.sim and not self.settings.isolate
-        if not is_recordable or self._count(Kind.of(self.node.test, "paper", rules.broken[0].rule)) > 1:
+        if not is_recordable or not claim(self.item.config, rules.broken[0].rule):
             return ()
         self.execution.record_changes(self._lab_test(), None)
         return self.explain().facts
@@ -508,6 +526,12 @@ class _HiddenSubtests:
         return suppress(Exception, pytest.fail.Exception, pytest.skip.Exception)
 
 
+def _shorten_output(text: str) -> str:
+    if len(text) <= MAX_OUTPUT:
+        return text
+    return f"{cut(text, MAX_OUTPUT).rstrip()}\n(the middle is left out; -s shows all prints)\n"
+
+
 def _runs_when_called(test: Callable[..., object]) -> bool:
     """Whether a call executes the test's body. Otherwise the test would pass without running."""
     lazy_kinds = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
@@ -527,7 +551,7 @@ def _option_that_started(config: pytest.Config) -> str:
     """Return the option for which another pytest has started this process, or ""."""
     if hasattr(config, "workerinput"):
         return "-n"
-    return "--check" if config.getoption("lab_job", None) else ""
+    return "--check" if WORKER in config.stash else ""
 
 
 def _is_debugger_exit(error: Exception) -> bool:

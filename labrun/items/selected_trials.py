@@ -37,6 +37,9 @@ class SelectedTrials:
         """Note that an item has an outcome. A skipped one has no record."""
         self._settled.add(nodeid)
 
+    def is_settled(self, nodeid: str) -> bool:
+        return nodeid in self._settled
+
     def is_news(self, record: Record) -> bool:
         """Whether a record is the first of its trial, or the first failure."""
         known = self._records.get(record.key)

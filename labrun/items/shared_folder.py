@@ -29,8 +29,19 @@ def share(config: pytest.Config, name: str, text: str = "") -> None:
     folder = shared_folder(config)
     folder.mkdir(mode=0o700, exist_ok=True)
     draft = folder / uuid.uuid4().hex
-    draft.write_text(text)
+    draft.write_text(text, "utf-8")
     draft.replace(folder / name)  # so that a process which is killed leaves no half file
+
+
+def claim(config: pytest.Config, task: str) -> bool:
+    """Return True for the first call with this text in all processes of a run."""
+    folder = shared_folder(config)
+    folder.mkdir(mode=0o700, exist_ok=True)
+    try:
+        (folder / f"{task.encode().hex()}.claimed").touch(exist_ok=False)
+    except FileExistsError:
+        return False
+    return True
 
 
 class InterruptedTrial(NamedTuple):

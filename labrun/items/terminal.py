@@ -20,15 +20,17 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_other_part
 from labrun.command_line.repeat_command import note_about_check
-from labrun.command_line.seeds import save_seeds
+from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items.failure_text import FailureTexts, Section, explanation_of, is_explanation
 from labrun.items.identities import Selection, open_channel
 from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
+from labrun.items.seen_failures import remember_trial
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import load_interrupted
 from labrun.items.substitute_record import add_substitute_record
+from labrun.items.unexplained import unexplained_reports
 from labrun.items.wrapping import wrap, wrap_traceback
 from labrun.mistakes import Mistakes
 from labrun.record import Kind, Record
@@ -173,6 +175,8 @@ class Terminal:
         elif self.report:
             record = self.report.add(report, record)
         self._selected.add(record)
+        if trial := self._selected.by_nodeid.get(report.nodeid):
+            remember_trial(known_failures(self.config), get_settings(self.config), self.config.rootpath, trial, record)
 
     def _report_pass(self, nodeid: str) -> None:
         report = self._undecided.pop(nodeid, None)
@@ -210,6 +214,12 @@ class Terminal:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         return colour_columns(sections) if reporter and reporter.hasmarkup else sections
 
+    def pytest_keyboard_interrupt(self) -> None:
+        """Report the failures whose explanation the user has interrupted."""
+        for report in unexplained_reports(self.config):
+            if not self._selected.is_settled(report.nodeid):
+                self.config.hook.pytest_runtest_logreport(report=report)
+
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         for nodeid in list(self._undecided):
             self._report_pass(nodeid)
@@ -240,7 +250,7 @@ class Terminal:
         if s and s.picture and (self.records or interrupted):
             failed_first = sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))
             picture = [self._open_picture([*(t.picture for t in interrupted), *(r.picture for r in failed_first)])]
-        first = self._first_failure(reporter)
+        first = None if reporter.no_summary else self._first_failure(reporter)  # `_show_trial` has explained it
         screen = self._fit(first, picture) if first else None
         with contextlib.ExitStack() as changed_reports:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
@@ -255,6 +265,8 @@ class Terminal:
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
         if self.records and all(record.passed for record in self.records):
             self._write_note(note_about_check(self.config))
+            if s and s.columns and not s.watch:
+                self._write_note("lab: --columns shows only failed tests. For one that passes, use --picture")
         if s:
             from labrun.items.run_notes import notes_on_run  # not above: it imports labrpc
 

@@ -36,6 +36,10 @@ class Solutions:
         return self.pieces[0]
 
     @property
+    def main_files(self) -> list[Path]:
+        return [solution.file for solution in self]
+
+    @property
     def folders(self) -> list[Path]:
         """The folders with the solutions' own modules."""
         return [folder for solution in self for folder in (solution.root, *solution.folders)]

@@ -41,15 +41,24 @@ class RuleCheck:
     """The rules for one trial of a lab that has some.
 
     `durable` says whether servers must save their state, and `extended_rules` is the value of --extended-rules.
+    The rules that --check has `listed` already neither end the trial nor explain it, so they hide no other mistake.
     """
 
     def __init__(
-        self, journal: Journal, rules: RuleSet, *, durable: bool, virtual: bool, extended_rules: ExtendedRules = "all"
+        self,
+        journal: Journal,
+        rules: RuleSet,
+        *,
+        durable: bool,
+        virtual: bool,
+        extended_rules: ExtendedRules = "all",
+        listed: frozenset[str] = frozenset(),
     ) -> None:
         make = functools.partial(rules.make, durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
-        self._only_listed = {"list": rules.extended, "count": rules.newest}.get(extended_rules, frozenset())
+        self._forgiven = {"list": rules.extended, "count": rules.newest}.get(extended_rules, frozenset())
+        self._listed = listed
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:
@@ -74,7 +83,13 @@ class RuleCheck:
 
     @property
     def findings(self) -> list[Finding]:
-        return self.monitor.findings
+        return [finding for finding in self.monitor.findings if finding.kind not in self._listed]
+
+    @property
+    def broken_listed(self) -> tuple[str, ...]:
+        """The listed rules that the trial has broken."""
+        proved = {finding.kind for finding in self.monitor.findings if finding.certainty == "proved"}
+        return tuple(sorted(proved & self._listed))
 
     @property
     def broken(self) -> list[Broken]:
@@ -91,7 +106,7 @@ class RuleCheck:
 
     def counts(self, rule: str) -> bool:
         """Whether a rule or a kind of warning may fail a trial or cost points."""
-        return rule not in self._only_listed
+        return rule not in self._forgiven
 
     @property
     def failing(self) -> list[Broken]:

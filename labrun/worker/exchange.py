@@ -2,6 +2,7 @@
 
 task.json        Task: written before the worker starts
 current          the Record that stands for the running trial if the worker ends during it
+unexplained      the Outcome of a failure, while hidden runs explain it (labrun.items.unexplained)
 outcomes.jsonl   one line for each trial that has ended, an Outcome or a Skip
 listing.json     Listing: written in place of running trials, with --collect-only
 """
@@ -15,11 +16,13 @@ from typing import Any
 import msgspec
 
 from labrun.hunt.rounds import Tries
+from labrun.known_failures.store import SavedScenario
 from labrun.record import Record
 from labrun.trial_id import Key, TrialId
 from labrun.watchers.polling import Polling
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
+UNEXPLAINED = "unexplained"
 OPTION = "--lab-job"
 
 
@@ -33,6 +36,8 @@ class Task:
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
     recorded: dict[str, tuple[str, str]] | None = None  # only for --check: labrun.items.RECORDED of earlier jobs
+    listed_rules: frozenset[str] = frozenset()  # only for --check: the rules that its list has already
+    scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))
@@ -58,7 +63,8 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     coverage: dict[str, Tries] = {}  # of a hunt, by situation
     polling: Polling | None = None  # in an inspected trial
     recorded: dict[str, tuple[str, str]] = {}  # as in Task
-    scenario: int = 0  # its number, if the record describes a single scenario of a hunt that goes on
+    scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
+    listed_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
 
     @property
     def key(self) -> Key:

@@ -15,12 +15,13 @@ from labrpc.harness.wording import shown
 from labrun.command_line import pytest_internals
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings, report_folder
-from labrun.items import RECORDED, REPORT_SCENARIO, RUNNER
+from labrun.items import RECORDED, RUNNER, WORKER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
+from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, message_of, to_line
 from labrun.trial_id import Key
-from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, Listing, Outcome, Skip, Task
+from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, UNEXPLAINED, Listing, Outcome, Skip, Task
 
 EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"
 
@@ -77,6 +78,7 @@ class _Worker:
         self._has_report = report_folder(config) is not None
         self._modules: set[str] = set()  # of the collected tests
         self._keys: dict[pytest.Item, Key] = {}
+        self._test = ""  # the task's name for the running test
         self._warnings: list[str] = []  # of the running trial
         self._ending: Outcome | Skip | None = None
         only: dict[str, list[int]] = {}
@@ -87,13 +89,20 @@ class _Worker:
         if s.hunt:
             s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round)
         self._recorded = config.stash[RECORDED] = dict(self._task.recorded or {})
-        if self._task.recorded is not None:
-            config.stash[REPORT_SCENARIO] = self._report_scenario
+        s.listed_rules = self._task.listed_rules
+        self.is_of_check = self._task.recorded is not None
+        self.scenarios: Sequence[SavedScenario] = self._task.scenarios
+        config.stash[WORKER] = self
         solution = [s.solution.piece.option, self._task.called] if self._task.called else s.solutions.words()
         s.repeatable = [*solution, *self._task.settings]
 
-    def _report_scenario(self, record: Record, text: str, number: int) -> None:
-        self._write(Outcome(record, text, recorded=self._recorded, scenario=number))
+    def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
+        listed = scenario.listed_rules
+        self._write(Outcome(record, text, recorded=self._recorded, scenario=scenario, listed_rules=listed))
+        (self._folder / UNEXPLAINED).unlink(missing_ok=True)
+
+    def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
+        self._replace(UNEXPLAINED, msgspec.json.encode(Outcome(record.changed(test=self._test), scenario=scenario)))
 
     def _write(self, ending: Outcome | Skip) -> None:
         with (self._folder / OUTCOMES).open("ab") as file:
@@ -134,9 +143,13 @@ class _Worker:
 
     def _begin(self, item: pytest.Item) -> None:
         record = substitute_record(item.config, item.nodeid, item.stash[TRIAL]).changed(test=self._keys[item].test)
-        new = self._folder / f"{CURRENT}.{os.getpid()}"
-        new.write_bytes(to_line(record))
-        new.replace(self._folder / CURRENT)  # atomic, because processes that the solution forked may write it, too
+        self._test = record.test
+        self._replace(CURRENT, to_line(record))
+
+    def _replace(self, name: str, data: bytes) -> None:
+        new = self._folder / f"{name}.{os.getpid()}"
+        new.write_bytes(data)
+        new.replace(self._folder / name)  # atomic, because processes that the solution forked may write it, too
 
     def _end(self) -> None:
         if isinstance(self._ending, Skip):
@@ -175,9 +188,11 @@ class _Worker:
 
 def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     runner = item.stash.get(RUNNER, None)
-    polling = runner.polling if runner else None
+    if runner is None:
+        return Outcome(record, text)
+    outcome = Outcome(record, text, polling=runner.polling, listed_rules=runner.broken_listed_rules())
     if hunt := getattr(runner, "hunt", None):
-        return Outcome(
-            record, text, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage, polling=polling
+        return msgspec.structs.replace(
+            outcome, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage
         )
-    return Outcome(record, text, polling=polling)
+    return outcome

@@ -2,148 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from labrun.check import results as saved_results
-from labrun.check import runner as runner_module
 from labrun.check.checks import HUNT, ISOLATED, RACE, STEPS, TESTS, Part, checks_for
-from labrun.check.estimate import estimate, graded_tests
+from labrun.check.estimate import estimate
 from labrun.check.interruptions import Interruptions
-from labrun.check.jobs import EarlyEnd, Job
+from labrun.check.jobs import Job
 from labrun.check.results import Results
-from labrun.check.runner import Runner
-from labrun.check.screen import Screen
 from labrun.hunt.rounds import Tries
-from labrun.record import Record, WordedFinding
-from labrun.scoring import Policy, Scoring
+from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario
+from labrun.record import WordedFinding
+from labrun.scoring import Scoring
 from labrun.trial_id import Key
 from labrun.watchers.polling import Polling
-from labrun.worker.exchange import Outcome, Skip
-
-EXTENDED = frozenset({"applies again", "constant election timeout"})
-PARTS = [
-    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), extended_rules=EXTENDED, weight=w)
-    for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
-]
-VIRTUAL = (TESTS, HUNT, RACE, ISOLATED)
-HUNT_ROUND = 6  # s in which a hunt tries each situation
-POINTS = {test: 10.0 for part in PARTS for test in part.tests}
-POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
-
-Verdict = Callable[[str, str, int], dict[str, Any] | None]
-"""The fields in which a trial's record differs from a pass, by its check, test and seed. None skips the test."""
-
-
-def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
-    fields = {"outcome": "failed" if fields.get("cause") else "passed", "message": "it broke", "elapsed": 0.5} | fields
-    return Record(
-        nodeid=test, test=test, trial=seed, seed=seed, mode="virtual", repeat=f"pytest {test} {seed}", **fields
-    )
-
-
-@dataclass
-class Machine:
-    """Runs a check in no time. It is the runner's clock, and starts its processes."""
-
-    verdict: Verdict = lambda check, test, seed: {}
-    results: Results = field(default_factory=lambda: Results("version", first_seed=1))
-    policy: Policy | None = None
-    can_isolate: bool = True
-    details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
-    scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
-    parts: Sequence[Part] = tuple(PARTS)
-    ctrl_c_at: float = float("inf")
-    meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
-    interruptions: Interruptions = field(default_factory=Interruptions)
-    now: float = 0.0
-    jobs: list[Job] = field(default_factory=list)
-    open: list[FakeProcess] = field(default_factory=list)
-    most_open: int = 0
-
-    def monotonic(self) -> float:
-        return self.now
-
-    def sleep(self, seconds: float) -> None:
-        self.now += 0.25
-        if self.now > self.ctrl_c_at:
-            self.interruptions.signal_name = "Ctrl-C"
-        self.meanwhile(self)
-
-    def start(self, job: Job) -> Any:
-        self.jobs.append(job)
-        self.open.append(FakeProcess(job, self))
-        self.most_open = max(self.most_open, sum(process.job.check.name != "real" for process in self.open))
-        return self.open[-1]
-
-    def check(self, seconds: float = 120, **options: Any) -> Screen:
-        checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate)
-        graded = graded_tests(self.policy) if self.policy else ()
-        runner = Runner(
-            self.parts,
-            checks,
-            self.results,
-            graded,
-            2,
-            self.start,
-            lambda *progress: None,
-            self.interruptions,
-            **options,
-        )
-        self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(runner_module, "time", self)
-            runner.run(seconds)
-        return self.screen
-
-    def trials(self) -> list[tuple[str, str, int]]:
-        return [(job.check.name, test, seed) for job in self.jobs for test, seed in job.trials]
-
-
-class FakeProcess:
-    def __init__(self, job: Job, machine: Machine) -> None:
-        self.job, self.machine = job, machine
-        self.waiting = list(job.trials)
-        self.end = machine.now + 1
-        self.outcomes = []
-        self.is_killed = False
-        for key in job.trials:
-            fields = machine.verdict(job.check.name, *key)
-            if fields is None:
-                self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
-            else:
-                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt else job.seconds
-                record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
-                if job.check == HUNT:
-                    for number, found in enumerate(filter(None, [fields, *machine.scenarios(job)]), 1):
-                        self.outcomes.append((self.end + 0.5, Outcome(record_of(*key, **found), scenario=number)))
-                self.end += record.elapsed
-                outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
-                self.outcomes.append((self.end, outcome))
-
-    def kill(self) -> None:
-        self.is_killed, self.outcomes = True, []
-
-    def has_ended(self) -> bool:
-        return self.is_killed or self.machine.now >= self.end
-
-    def new_outcomes(self) -> list[Outcome | Skip]:
-        due = [outcome for at, outcome in self.outcomes if at <= self.machine.now]
-        del self.outcomes[: len(due)]
-        for outcome in due:
-            if not getattr(outcome, "scenario", 0):
-                self.waiting.remove(outcome.key)
-        return due
-
-    def early_end(self) -> EarlyEnd:
-        return EarlyEnd("its process got SIGKILL", None)
-
-    def close(self) -> None:
-        self.machine.open.remove(self)
+from labrun.worker.exchange import Outcome
+from support.fake_check import EXTENDED, PARTS, POINTS, POLICY, VIRTUAL, Cache, Machine, Verdict, record_of, text_of
 
 
 def fails(where: str, what: str, **fields: Any) -> Verdict:
@@ -151,8 +29,9 @@ def fails(where: str, what: str, **fields: Any) -> Verdict:
     return lambda check, test, seed: ({"cause": "lab"} | fields) if test == what and where in ("", check) else {}
 
 
-def text_of(screen: Screen) -> str:
-    return "\n".join(screen.lines(80))
+@pytest.fixture
+def store(tmp_path: Path) -> KnownFailures:
+    return KnownFailures(tmp_path)
 
 
 # --- time ---
@@ -378,12 +257,6 @@ def test_some_tests_of_a_part_are_inspected_and_never_done() -> None:
     assert ("steps", "TestX2B", 1) in machine.trials()
 
 
-def test_check_begins_with_the_failures_of_the_last_run() -> None:
-    machine = Machine()
-    machine.check(5, last_failures=[Key("TestZ2C", 77), Key("TestNotSelected", 1)])
-    assert machine.trials()[0] == ("tests", "TestZ2C", 77)
-
-
 def test_busy_machine_is_no_finding() -> None:
     machine = Machine(fails("real", "TestX2A", cause="load"), policy=replace(POLICY, mode="real"))
     screen = machine.check()
@@ -504,11 +377,24 @@ def test_failure_with_facts_stands_for_one_that_only_refers_to_it() -> None:
     assert [finding.record.test for finding in screen.mistakes] == ["TestZ2A"]
 
 
-def test_failed_hunt_is_listed_even_if_the_repetition_of_its_scenario_passes() -> None:
+def test_failed_hunt_is_listed_even_if_it_has_reported_no_scenario() -> None:
     results = Results("version", 1)
-    results.add(PARTS[0], HUNT, Outcome(record_of("TestHunt2A"), scenario=4))
-    results.add(PARTS[0], HUNT, Outcome(record_of("TestHunt2A", cause="lab"), scenarios=50, failures=1))
+    results.add_findings(PARTS[0], HUNT, Outcome(record_of("TestHunt2A", cause="lab", story="..."), scenarios=50))
     assert "Not done: 1 failure" in text_of(Machine(results=results).check(30))
+
+
+def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
+    class BreaksRule(Machine):
+        def fields_of(self, job: Job, key: Key) -> dict[str, Any]:
+            if "two votes" not in job.listed_rules:
+                return TWO_VOTES
+            return {"cause": "lab", "message": "a rare one"} if key == ("TestY2A", 3) else {}
+
+    machine = BreaksRule(parts=PARTS[:1], policy=replace(POLICY, paper="fail", scoring=Scoring(20, rule="share")))
+    machine.details = lambda job: {"listed_rules": tuple(job.listed_rules)}
+    text = text_of(machine.check())
+    assert 'a rare one\n(this may be an effect of another entry: its trial also broke "two votes")' in text
+    assert "estimate: 0 of 90" in text
 
 
 def test_warning_never_hides_a_failure() -> None:
@@ -539,14 +425,10 @@ def test_short_check_begins_with_the_tests() -> None:
 # --- the next check ---
 
 
-class Cache(dict[str, Any]):
-    set = dict.__setitem__
-
-
-def reloaded(results: Results, version: str, *, start_again: bool = False) -> Results:
+def reloaded(results: Results, version: str, **fields: Any) -> Results:
     cache: Any = Cache()
     saved_results.save(cache, "key", results)
-    return saved_results.load(cache, "key", Results(version, first_seed=500), start_again=start_again)
+    return saved_results.load(cache, "key", Results(version, first_seed=500, **fields))
 
 
 def test_unchanged_solution_continues_with_new_seeds_and_adds_up() -> None:
@@ -556,54 +438,73 @@ def test_unchanged_solution_continues_with_new_seeds_and_adds_up() -> None:
     second.check(30)
     assert set(first.trials()).isdisjoint(second.trials())
     assert second.results.trials(TESTS, "TestX2A") > first.results.trials(TESTS, "TestX2A")
-    assert reloaded(first.results, "version", start_again=True).tallies == {}
 
 
-def test_rare_failure_is_not_forgotten_while_the_solution_is_unchanged() -> None:
-    first = Machine(fails("race", "TestY2B"))
-    first.check()
-    second = Machine(results=reloaded(first.results, "version"))
-    assert second.check().mistakes == first.screen.mistakes != []
+@pytest.mark.parametrize(("changed", "continues"), [("debug.txt", True), ("timeouts.json", False)])
+def test_file_that_changes_during_a_check_is_no_part_of_the_solution(changed: str, continues: bool) -> None:
+    results = Results("version", 1, runs=1, data={"timeouts.json": "a"})
+    at_the_end = {"timeouts.json": "a", "debug.txt": "a"}
+    results.note_outputs(at_the_end)
+    assert reloaded(results, "version", data=at_the_end | {changed: "b"}).runs == continues
 
 
+def test_check_in_which_nothing_has_run_is_not_done() -> None:
+    first = Machine()
+    assert first.check().is_done
+    screen = Machine(lambda *trial: {"elapsed": 1e6}, reloaded(first.results, "version")).check(5)
+    assert (screen.status, screen.colour, "Done" in text_of(screen)) == (3, "yellow", False)
+
+
+@pytest.mark.parametrize("version", ["version", "another"])
 @pytest.mark.parametrize("is_repaired", [False, True])
-def test_changed_solution_first_repeats_what_failed(is_repaired: bool) -> None:
-    first = Machine(fails("race", "TestY2B"))
+def test_check_first_repeats_what_failed(store: KnownFailures, version: str, is_repaired: bool) -> None:
+    first = Machine(fails("race", "TestY2B"), store=store)
     first.check()
-    second = Machine(results=reloaded(first.results, "another"), **({} if is_repaired else {"verdict": first.verdict}))
+    second = Machine(results=reloaded(first.results, version), store=store)
+    if not is_repaired:
+        second.verdict = first.verdict
     text = text_of(second.check())
     assert second.trials()[0] == ("race", "TestY2B", 1)
-    assert ("Done" in text, "FAILED" in text) == (is_repaired, not is_repaired)
+    assert ("Done" in text, "has not come back in" in text) == (is_repaired, is_repaired)
+    assert ("FAILED" in text, bool(store.of("mine"))) == (not is_repaired, not is_repaired)
+
+
+def test_failure_that_does_not_fit_into_the_time_stays_stored(store: KnownFailures) -> None:
+    store.add(KnownFailure("mine", "TestZ2C", ()), 7000)
+    screen = Machine(lambda check, test, seed: {"elapsed": 1e6} if seed == 7000 else {}, store=store).check()
+    assert "failed earlier, and needs more trials: TestZ2C on real threads" in text_of(screen)
+    assert (screen.status, screen.is_done, len(store.of("mine"))) == (3, False, 1)
 
 
 @pytest.mark.parametrize("is_written", [True, False])
-def test_only_new_seeds_show_that_a_part_is_not_written(is_written: bool) -> None:
-    rare = [Key("TestX2A", 7000), Key("TestX2A", 9000)]
-    machine = Machine(lambda check, *key: {} if is_written and tuple(key) not in rare else {"cause": "lab"})
-    assert ("not run" in text_of(machine.check(last_failures=rare))) != is_written
+def test_only_new_seeds_show_that_a_part_is_not_written(store: KnownFailures, is_written: bool) -> None:
+    for seed in (7000, 9000):
+        store.add(KnownFailure("mine", "TestX2A", ("--sim",)), seed)
+    machine = Machine(lambda check, test, seed: {} if is_written and seed < 7000 else {"cause": "lab"}, store=store)
+    assert ("not run" in text_of(machine.check())) != is_written
 
 
-def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt() -> None:
-    first = Machine(scenarios=lambda job: [{"findings": (VOTE,)}] * (job.first_seed == 2), parts=PARTS[:1])
+def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt(store: KnownFailures) -> None:
+    first = Machine(scenarios=lambda job: [{"findings": (VOTE,)}] * (job.first_seed == 2), parts=PARTS[:1], store=store)
     assert first.check(40).is_wrong
     assert replace(first, results=reloaded(first.results, "another")).check(40).is_wrong
-    repaired = Machine(results=reloaded(first.results, "another"), parts=PARTS[:1])
+    repaired = Machine(results=reloaded(first.results, "another"), parts=PARTS[:1], store=store)
     assert "Done" in text_of(repaired.check(40))
-    assert repaired.jobs[0].options == ["-m", "2A", "--hunt=1x", "--inspect", "--seed=2"]
+    assert repaired.jobs[0].scenarios == (SavedScenario(3, (), 2, number=1),)
     assert any(job.is_first_hunt for job in repaired.jobs)
-    assert reloaded(repaired.results, "a third").to_repeat == []
+    assert store.of("mine") == []
 
 
 def test_results_are_not_kept_for_another_test_of_the_same_name() -> None:
     cache: Any = Cache()
     saved_results.save(cache, "key", Results("version", 1, addresses={"test_x": "test_a.py::test_x"}))
     fresh = Results("version", 1, addresses={"test_x": "test_b.py::test_x"})
-    assert saved_results.load(cache, "key", fresh, start_again=False) is fresh
+    assert saved_results.load(cache, "key", fresh) is fresh
 
 
 def test_damaged_cache_is_ignored() -> None:
     fresh, cache = Results("version", 1), Cache(key={"version": "version", "first_seed": "x"})
-    assert saved_results.load(cache, "key", fresh, start_again=False) is fresh  # type: ignore[arg-type]
+    assert saved_results.load(cache, "key", fresh) is fresh  # type: ignore[arg-type]
 
 
 # --- points ---
@@ -627,11 +528,11 @@ def test_harmless_finding_does_not_hide_a_hunt_that_costs_points(cost: float, po
     assert f"estimate: {points} of 90" in text_of(machine.check())
 
 
-def test_saved_scenario_that_fails_again_is_not_called_forgiven() -> None:
-    first = Machine(fails("hunt", "TestHunt2A"))
+def test_saved_scenario_that_fails_again_is_not_called_forgiven(store: KnownFailures) -> None:
+    first = Machine(fails("hunt", "TestHunt2A"), store=store)
     first.check(30)
-    second = Machine(results=reloaded(first.results, "another"), policy=replace(POLICY, hunt_cost=0.2))
-    second.scenarios = lambda job: [{"cause": "lab"}] * job.is_repetition
+    second = Machine(results=reloaded(first.results, "another"), policy=replace(POLICY, hunt_cost=0.2), store=store)
+    second.scenarios = lambda job: [{"cause": "lab"}] * bool(job.repeats)
     text = text_of(second.check())
     assert ("a saved scenario still fails" in text, "forgives" in text) == (True, False)
 
@@ -643,9 +544,9 @@ def test_finding_that_costs_no_points_says_so() -> None:
 @pytest.mark.parametrize("counts", [False, True])
 def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool) -> None:
     results = Results("version", 1)
-    results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
+    results.count(PARTS[0], TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
     warned = record_of("TestY2A", warnings=("server 0 ...",), warning_kinds=("constant election timeout",))
-    results.add(PARTS[0], TESTS, Outcome(warned))
+    results.count(PARTS[0], TESTS, Outcome(warned))
     policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=counts)
     assert estimate(policy, results, "2A", ["TestX2A", "TestY2A"]).points == (9 if counts else 20)
 
@@ -653,9 +554,9 @@ def test_extended_rules_cost_points_only_if_the_policy_counts_them(counts: bool)
 @pytest.mark.parametrize("counts_all", [False, True])
 def test_newest_rules_cost_points_only_if_the_policy_counts_all_rules(counts_all: bool) -> None:
     results, part = Results("version", 1), replace(PARTS[0], newest_rules=EXTENDED)
-    results.add(part, TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
+    results.count(part, TESTS, Outcome(record_of("TestX2A", cause="paper", broken_rules=("applies again",))))
     warned = record_of("TestY2A", warnings=("server 0 ...",), warning_kinds=("constant election timeout",))
-    results.add(part, TESTS, Outcome(warned))
+    results.count(part, TESTS, Outcome(warned))
     policy = replace(POLICY, paper="fail", scoring=Scoring(20, warning_cost=0.1), counts_extended_rules=True)
     points = estimate(replace(policy, counts_duties=counts_all), results, "2A", ["TestX2A", "TestY2A"]).points
     assert points == (9 if counts_all else 20)
@@ -682,6 +583,6 @@ def test_newest_rules_cost_points_only_if_the_policy_counts_all_rules(counts_all
 def test_finding_costs_what_the_policy_says(check: Any, cause: str, changes: dict[str, Any], points: float) -> None:
     results = Results("version", 1)
     for seed in range(2, 5):
-        results.add(PARTS[0], TESTS, Outcome(record_of("TestX2A", seed)))
-    results.add(PARTS[0], check, Outcome(record_of("TestHunt2A" if check == HUNT else "TestX2A", cause=cause)))
+        results.count(PARTS[0], TESTS, Outcome(record_of("TestX2A", seed)))
+    results.count(PARTS[0], check, Outcome(record_of("TestHunt2A" if check == HUNT else "TestX2A", cause=cause)))
     assert estimate(replace(POLICY, **changes), results, "2A", ["TestX2A"]).points == points

@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
@@ -22,6 +23,7 @@ from labrun.check.jobs import Job, RunningJob
 from labrun.check.results import Results
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
+from labrun.known_failures.store import FOLDER, KnownFailure, KnownFailures, name_solution
 from labrun.trial_id import Key
 from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
@@ -55,6 +57,25 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
             "Not done: 1 failure. *",
         ]
     )
+
+
+def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
+    source = f"""{MARKED}
+@pytest.fixture
+def unlucky(request):
+    option = request.config.getoption
+    if (option("seed"), option("schedule"), option("race")) != (7, "pct", True):
+        pytest.skip("so that the check ends soon")
+
+def TestRare2A(make_config, unlucky):
+    make_config(1).fail("only in this way")
+"""
+    lab.run_quick("--race", "--schedule=pct", "--seed=7", source=source).assert_outcomes(failed=1)
+    lab.run_as_given("--sim").assert_outcomes(skipped=1)
+    result = lab.run_as_given("--check=900", "-n1", "--junitxml=out.xml")
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result.stdout.fnmatch_lines(["only in this way*", "pytest * --race --paper --schedule pct --seed 7"])
+    assert "only in this way" in ElementTree.parse("out.xml").findtext(".//failure")
 
 
 @pytest.mark.slow
@@ -146,15 +167,18 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
     )
-    options, part = ("--raft=my.py", "-o", f"cache_dir={Path('cache').absolute()}"), Part("2B", ("TestBasicAgree2B",))
+    part, folder = Part("2B", ("TestBasicAgree2B",)), Path(".pytest_cache/d", FOLDER)
+    folder.mkdir(parents=True)
+    store, solution = KnownFailures(folder), name_solution([Path("my.py")], Path())
     results = Results("version", 1)
     job = Job(part, HUNT, (Key("TestHunt2B", 1),), 900.0, is_first_hunt=True)
-    with closing(ended(job, workers, *options)) as running:
+    with closing(ended(job, workers, "--raft=my.py")) as running:
         for outcome in running.new_outcomes():
-            results.add(part, HUNT, outcome)
+            if results.add_findings(part, HUNT, outcome):
+                store.add(KnownFailure(solution, "TestHunt2B", (), outcome.scenario), outcome.scenario.seed)
     found = results.mistakes([part])
     assert sorted(finding.kind for finding in found) == ["commits an older entry", "counts an older vote"]
-    result = lab.run(*found[-1].record.repeat.split()[1:], *options)
+    result = lab.run_as_given(*found[-1].record.repeat.split()[1:])
     result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
     assert found[-1].record.code in result.stdout.str()
     assert found[-1].record.repeat in result.outlines

@@ -96,7 +96,7 @@ def test_seed_failed_repeats_the_failed_trials(lab: Lab) -> None:
         ["lab: * --seed 5, 2 trials that failed in the previous run, *", "=* lab: 2 trials, seeds 6, 9 =*"]
     )
     again.stdout.fnmatch_lines(["*2 of 2 trials; seeds 6, 9"])
-    (lab.pytester.path / ".pytest_cache/v/lab/failed").write_text("{}")
+    lab.run_quick("--sim").assert_outcomes(passed=2)
     lab.run_quick("--seed", "failed").stderr.fnmatch_lines(["*--seed failed: no trial failed in the previous run"])
 
 

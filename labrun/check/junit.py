@@ -1,0 +1,37 @@
+"""The results of --check for --junitxml: a case for each failure and wrong step, and one for the verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from labrun.check.screen import Screen, entry_lines, title_of
+
+WIDTH = 120  # characters
+
+
+def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
+    """Yield the cases. The verdict passes only with "Done", and is skipped after another check with status 0."""
+    for number, finding in enumerate(screen.mistakes, 1):
+        if finding.level != "warning":
+            report = _passed(title_of(number, finding))
+            report.outcome = "failed"
+            report.longrepr = "\n".join(entry_lines(finding, WIDTH))
+            yield report
+    if screen.is_wrong:
+        return
+    report = _passed("done")
+    text = "\n".join(screen.lines(WIDTH))
+    if screen.status != pytest.ExitCode.OK:
+        report.outcome = "failed"
+        report.when = "setup"  # JUnit then counts an error, and no failure
+        report.longrepr = text
+    elif not screen.is_done:
+        report.outcome = "skipped"
+        report.longrepr = "check", 0, text
+    yield report
+
+
+def _passed(name: str) -> pytest.TestReport:
+    return pytest.TestReport(f"check::{name}", ("check", None, name), {}, "passed", None, "call")

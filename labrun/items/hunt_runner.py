@@ -1,0 +1,265 @@
+"""Run the hunt of one pytest item, and report it.
+
+A failure has a Record like that of any lab test. Its report shows the scenario as a lab test for a file of its own.
+
+With --inspect, the search records only the changes of fields. A scenario with a new symptom then runs again with a full
+recording, and only that run is reported.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import time
+import traceback
+from abc import abstractmethod
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+
+from labrpc.harness.stacks.threads import Place
+from labrpc.harness.wording import counted, shown
+from labrun.catalog import PARTS, lab_of_part
+from labrun.command_line.options import Amount
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import get_settings
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import Outcome
+from labrun.hunt.saved import from_saved, to_saved
+from labrun.hunt.search import Found, Hunt
+from labrun.hunt.steps import Scenario
+from labrun.items import RECORDED
+from labrun.items.identities import TRIAL
+from labrun.items.item_runner import ItemRunner
+from labrun.items.unexplained import keep_unexplained
+from labrun.known_failures.store import SavedScenario
+from labrun.record import Record, cause_of, facts_of, message_of
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import Window
+from labrun.trials.world_trial import no_output
+from labwatch.findings.explanation import Explanation
+
+__tracebackhide__ = True
+
+SECONDS_BETWEEN_LINES = 0.5  # of progress
+MAX_STACK = 5  # lines
+
+
+class HuntFailure(Exception):
+    """A hunt has found a failure, and has its cause. `details` are further lines of its message."""
+
+    def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
+        where = "in the scenario that failed in the last hunt"
+        if found.number:
+            where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
+        if found.runs or found.is_out_of_time:
+            where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
+        if found.is_out_of_time:
+            where += ", until the time for shrinking was over"
+        if found.origin:
+            where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
+        below = "".join(f"\n  {line}" for line in details)
+        super().__init__(f"{found.outcome.message}{below}\n\n{where}")
+        assert found.outcome.kind is not None
+        self.cause = found.outcome.kind[0]
+
+
+class HuntRunner(ItemRunner):
+    """Runs a hunt. After a failure, `execution` is the trial that failed."""
+
+    final_window: Window | None = Window()  # in which the failure's changes of fields are recorded
+
+    def __init__(self, item: pytest.Item) -> None:
+        node = item.stash[TRIAL]
+        super().__init__(item, node, get_settings(item.config))
+        s = self.settings
+        solutions = s.solutions.of(lab_of_part(node.part))
+        self.target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules, s.is_graded)
+        self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
+        self.hunt.inspect = self.inspect_scenario if s.inspect else None
+        self.origin: SavedScenario | None = None  # the known failure that ran last
+        self.error: Exception | None = None  # of `execution`
+        self._has_kept_failure = False
+        self._progress_time = 0.0  # when progress was last shown
+        self.execution = self.target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
+
+    def run(self) -> None:
+        self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
+        try:
+            with no_output():
+                found = self.search()
+        except KeyboardInterrupt:
+            if self.hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
+                self._repeat_with_journal(self.hunt.last, Window())
+            raise
+        finally:
+            self._clear_progress()
+            hunt = self.hunt
+            if hunt.scenarios:
+                speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
+                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
+        if found:
+            self._repeat_with_journal(found.outcome, self.final_window)
+            raise HuntFailure(found, self.details())
+        if hunt.scenarios:
+            self._show_coverage()
+        if hunt.warned:
+            self._show_warnings(hunt.warned.outcome)
+
+    def _show_coverage(self) -> None:
+        """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
+        coverage, habits = self.hunt.coverage, self.target.habits
+        reached = sum(tries.is_reached for tries in coverage.values())
+        untried = sum(not tries.count for tries in coverage.values())
+        self.print_line(f"  {habits.summary}")
+        rest = f"; hunt longer to try {untried} more" if untried else ""
+        self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
+        plan = self.target.plan
+        if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
+            self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
+        for situation, tries in coverage.items():
+            if tries.count and not tries.is_reached:
+                self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
+
+    def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
+        self.execution = self.target.trial(
+            outcome.scenario,
+            outcome.seed,
+            self.target.habits,
+            wait_for_calls=outcome.waited_for_calls,
+            keep_journal=True,
+        )
+        self.execution.window = window
+        self.execution.listed_rules = frozenset(outcome.listed_rules)
+        self.error = None
+        try:
+            with no_output():
+                self.execution.run()
+        except Exception as e:
+            self.error = e
+
+    def _rest_of_message(self) -> list[str]:
+        if self.error is None:
+            return []
+        return facts_of(self.error).removeprefix(message_of(self.error).rstrip("\n")).lstrip(":\n ").splitlines()
+
+    def _stack_of_error(self) -> list[str]:
+        """Describe the solution's lines in the traceback of an exception that has ended the scenario or a thread."""
+        error: BaseException | None = self.error
+        if error is not None and cause_of(error) == "died" and error.__cause__ is not None:
+            error = error.__cause__
+        frames = reversed(list(traceback.walk_tb(error.__traceback__))) if error is not None else ()
+        places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
+        return [shown(str(place)) for place in places if self.target.solutions.owns(place.file)][:MAX_STACK]
+
+    def explain(self, error: BaseException | None = None) -> Explanation:
+        return super().explain(error if self.error is None else self.error)
+
+    def _show_warnings(self, shrunk: Outcome) -> None:
+        """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
+        for kind, warning in shrunk.warnings.items():
+            self.warn(kind, warning)
+        self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
+        for line in self._as_test(shrunk).splitlines():
+            self.print_line(line)
+        for kind, warning in self.hunt.warnings.items():
+            if kind not in shrunk.warnings:
+                self.warn(kind, f"in another scenario: {warning}")
+
+    def _as_test(self, outcome: Outcome) -> str:
+        marker = f"seed={outcome.seed}"
+        if self.settings.race_share is not None:
+            marker += f", race={self.settings.race_share}"
+        if self.settings.schedule != "random":
+            marker += f', schedule="{self.settings.schedule}"'
+        return self.target.plan.as_test(outcome.scenario, outcome.lines, marker)
+
+    @abstractmethod
+    def search(self) -> Found | None:
+        """Run the scenarios, and return the first failure."""
+
+    def try_saved(self, saved: SavedScenario) -> Outcome:
+        self.hunt.try_scenario(from_saved(saved, self.node.part), saved.seed)
+        self._progress(self.hunt)
+        assert self.hunt.last is not None
+        return self.hunt.last
+
+    def save(self, outcome: Outcome, number: int) -> SavedScenario:
+        """Return the stored form of a scenario. `number` is 0 for a known failure, which keeps its command."""
+        if not number and self.origin and self.origin.number:
+            return to_saved(outcome, self.origin.hunt_seed, self.origin.number)
+        return to_saved(outcome, self.hunt.seed, number or 1)
+
+    def keep_failure(self, outcome: Outcome, number: int) -> None:
+        """Keep a failure safe before it is recorded or shrunk."""
+        assert outcome.kind is not None
+        saved = self.save(outcome, number)
+        record = self.plain_failure(outcome.kind[0], outcome.message)
+        keep_unexplained(self.item.config, record.changed(seed=self.hunt.seed, repeat=self.command(saved)), saved)
+        self._has_kept_failure = True
+
+    def inspect_scenario(self, outcome: Outcome, number: int) -> None:
+        """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
+        recorded = self.item.config.stash.setdefault(RECORDED, {})
+        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if symptom not in recorded]
+        if not new:
+            return
+        if outcome.kind:
+            self.keep_failure(outcome, number)
+        recorded.update(dict.fromkeys(new, (self.node.test, "")))
+        earlier = self.findings
+        self._repeat_with_journal(outcome, Window())
+        self.inspect(LabTest(), self.error)
+        self.report_symptoms(outcome, number)
+        self.findings = tuple({finding.key: finding for finding in (*self.findings, *earlier)}.values())
+
+    @abstractmethod
+    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+        """Pass on a scenario that has just been recorded. `findings` and `error` are its own."""
+
+    def details(self) -> list[str]:
+        return self._stack_of_error() or self._rest_of_message()
+
+    def command(self, saved: SavedScenario) -> str:
+        """Return the command that begins with a stored scenario. Without the store, it hunts up to the scenario."""
+        settings = replace(self.settings, hunt=Amount(scenarios=saved.number), seeds=Seeds(saved.hunt_seed))
+        return repeat_command(self.item.config, settings, replace(self.node, trial=0))
+
+    def _progress(self, hunt: Hunt) -> None:
+        if hunt.found and not self._has_kept_failure:
+            self.keep_failure(hunt.found.first, hunt.found.number)
+        now = time.monotonic()
+        if now < self._progress_time + SECONDS_BETWEEN_LINES or not sys.__stdout__ or not sys.__stdout__.isatty():
+            return
+        self._progress_time = now
+        if hunt.found:
+            left = f"one fails: shrunk from {hunt.found.first.steps} to {hunt.found.outcome.steps} steps"
+        else:
+            left = f"{hunt.left:.0f}{' s' if hunt.amount.scenarios is None else ''} left"
+        self._write(f"\r\x1b[K  {hunt.scenarios} scenarios, {hunt.rate:.0f} a second, {left}")
+
+    def _clear_progress(self) -> None:
+        if self._progress_time:
+            self._write("\r\x1b[K")
+
+    def _write(self, text: str) -> None:
+        capture = self.item.config.pluginmanager.getplugin("capturemanager")
+        with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
+            print(text, end="", file=sys.__stdout__, flush=True)
+
+    def record(self, error: BaseException | None) -> Record:
+        record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
+        if found:
+            command = self.command(self.save(found.outcome, found.number))
+            return record.changed(story=self._as_test(found.outcome), repeat=command)
+        if self.hunt.scenarios:
+            settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios))  # a time would not repeat it
+            return record.changed(
+                repeat=repeat_command(self.item.config, settings, self.node),
+                unchecked=(*map(shown, self.target.habits.unchecked), *self.uninspected),
+                broken=(),
+                broken_rules=(),
+            )
+        return record
