@@ -1,0 +1,206 @@
+"""A generated student, who plants and fixes mistakes, runs tests and hunts, saves scenarios, checks, and interrupts.
+
+Each mistake shows only in one test, in one way, and with seeds that a check never chooses by itself. So only the store of
+known failures can lead a check to it.
+"""
+
+import math
+import tempfile
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from types import SimpleNamespace
+
+from hypothesis import HealthCheck, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
+
+from labrun.check import results as saved_results
+from labrun.check.checks import HUNT, Part, name_in_check
+from labrun.check.results import Results
+from labrun.command_line.options import RACE_SHARE, Amount
+from labrun.command_line.settings import Settings
+from labrun.items.seen_failures import remember_trial
+from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario, name_solution
+from labrun.trial_id import TrialId
+from support.fake_check import Cache, Machine, record_of, text_of
+
+ROOT = Path(__file__).parents[4]
+TESTS = {"TestX2A": "2A", "TestY2A": "2A", "TestX2B": "2B"}
+HUNTS = {"TestHunt2A": "2A", "TestHunt2B": "2B"}
+WAYS_OF_TESTS = {
+    "": {},
+    "--sim": {"sim": True},
+    "--race": {"sim": True, "race_share": RACE_SHARE},
+    "--sim --isolate": {"sim": True, "isolate": True},
+    "--sim --schedule=pct": {"sim": True, "schedule": "pct"},
+}
+WAYS_OF_HUNTS = {"": {}, "--race": {"race_share": RACE_SHARE}}
+PLACES = [
+    *((test, way) for test in TESTS for way in WAYS_OF_TESTS),
+    *((hunt, way) for hunt in HUNTS for way in WAYS_OF_HUNTS),
+]
+MINE, OTHER = "my.py", "other.py"
+
+
+@dataclass
+class Mistake:
+    test: str
+    way: str
+    seed: int
+    seconds: float  # of the trial that shows it
+    has_moved: bool = False  # whether an edit has moved it to the next seed
+
+    def shows_in(self, job, key):
+        way = [word for word in job.options if word.startswith(("--sim", "--race", "--isolate", "--schedule"))]
+        seeds = [scenario.seed for scenario in job.scenarios] if job.check == HUNT else [key.trial]
+        return (key.test, way) == (self.test, self.way.split()) and self.seed + self.has_moved in seeds
+
+
+class StudentsMachine(Machine):
+    mistakes = ()
+
+    def fields_of(self, job, key):
+        for mistake in self.mistakes:
+            if mistake.shows_in(job, key):
+                return {"cause": "lab", "message": f"mistake {mistake.seed}", "elapsed": mistake.seconds}
+        return {} if job.check == HUNT else {"elapsed": 1.0}
+
+
+def trial_of(test):
+    part = (TESTS | HUNTS)[test]
+    file = "test_scenario.py" if test in HUNTS else f"tests/test_{part.lower()}.py"
+    return TrialId(test=test, file=file, function=test, part=part, is_scenario=test in HUNTS)
+
+
+def settings_of(file, **options):
+    solutions = SimpleNamespace(of=lambda lab: SimpleNamespace(main_files=[ROOT / file]))
+    nothing = Settings(**{field.name: None for field in fields(Settings)})
+    return replace(nothing, solutions=solutions, **{"schedule": "random"} | options)
+
+
+class Student(RuleBasedStateMachine):
+    def __init__(self):
+        super().__init__()
+        self.folder = tempfile.TemporaryDirectory()
+        self.store = KnownFailures(Path(self.folder.name))
+        self.cache = Cache()
+        self.mistakes = []  # that the student has seen, and not fixed
+        self.scenarios = set()  # the hunts whose scenario is saved as a test
+        self.version = 0
+        self.seeds = iter(range(10**6, 10**7, 1000))
+
+    def teardown(self):
+        self.folder.cleanup()
+
+    def run_and_fail(self, file, mistake):
+        if mistake.test in HUNTS:
+            way = settings_of(file, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
+            scenario = SavedScenario(3, (), mistake.seed)
+            self.store.add(KnownFailure(name_solution([ROOT / file], ROOT), mistake.test, way, scenario), mistake.seed)
+        else:
+            run = settings_of(file, **WAYS_OF_TESTS[mistake.way])
+            record = record_of(mistake.test, mistake.seed, cause="lab")
+            remember_trial(self.store, run, ROOT, trial_of(mistake.test), record)
+
+    def run_check(self, parts=("2A", "2B"), seconds=600, *, file=MINE, afresh=False, ctrl_c_at=math.inf):
+        trials = {name_in_check(trial): trial for trial in map(trial_of, [*TESTS, *sorted(self.scenarios)])}
+        scenarios = frozenset(name for name in trials if trials[name].is_scenario)
+        results = Results(str(self.version), 1, addresses={name: trials[name].address for name in trials})
+        machine = StudentsMachine(
+            results=results if afresh else saved_results.load(self.cache, file, results),
+            parts=[
+                Part(p, tuple(name for name in trials if trials[name].part == p), scenarios, weight=1) for p in parts
+            ],
+            store=self.store,
+            solution=name_solution([ROOT / file], ROOT),
+            ctrl_c_at=ctrl_c_at,
+        )
+        machine.mistakes = self.mistakes if file == MINE else []
+        machine.check(seconds, uses_all_time=False, starts_afresh=afresh)
+        saved_results.save(self.cache, file, machine.results)
+        return machine
+
+    @initialize(place=st.sampled_from(PLACES))
+    def begin(self, place):
+        self.plant_and_see(place, 1.0, is_edit=True)
+
+    @precondition(lambda self: len(self.mistakes) < 3)
+    @rule(place=st.sampled_from(PLACES), seconds=st.sampled_from([1.0, 100.0]), is_edit=st.booleans())
+    def plant_and_see(self, place, seconds, is_edit):
+        """Without an edit, the mistake was there before, or its cause lies outside the solution's files."""
+        self.version += is_edit
+        self.mistakes.append(Mistake(*place, next(self.seeds), seconds))
+        self.run_and_fail(MINE, self.mistakes[-1])
+
+    @precondition(lambda self: self.mistakes)
+    @rule(which=st.integers(0, 2), is_edit=st.booleans())
+    def fix(self, which, is_edit):
+        self.version += is_edit
+        del self.mistakes[which % len(self.mistakes)]
+
+    @precondition(lambda self: self.mistakes)
+    @rule()
+    def edit_and_change_the_schedule(self):
+        self.version += 1
+        self.mistakes[-1].has_moved = True
+
+    @rule(test=st.sampled_from(list(TESTS)))
+    def run_and_pass(self, test):
+        remember_trial(self.store, settings_of(MINE, sim=True), ROOT, trial_of(test), record_of(test))
+        self.store.set_last_run({})
+
+    @rule(hunt=st.sampled_from(list(HUNTS)))
+    def save_scenario(self, hunt):
+        self.version += 1
+        self.scenarios.add(hunt)
+
+    @rule()
+    def check_another_solution(self):
+        assert not any(job.repeats for job in self.run_check(seconds=5, file=OTHER).jobs)
+
+    @rule(
+        parts=st.sampled_from([("2A",), ("2B",), ("2A", "2B")]),
+        seconds=st.sampled_from([2, 60]),
+        afresh=st.booleans(),
+        ctrl_c_at=st.sampled_from([math.inf, 1, 4, 40]),
+    )
+    def check_briefly(self, parts, seconds, afresh, ctrl_c_at):
+        machine = self.run_check(parts, seconds, afresh=afresh, ctrl_c_at=ctrl_c_at)
+        self.assert_true(machine.screen)
+        if any(trial_of(mistake.test).part in parts for mistake in self.mistakes):
+            assert "Done" not in text_of(machine.screen)
+            assert afresh or machine.screen.status != 0
+        assert not (afresh and any(job.repeats for job in machine.jobs))
+
+    @rule()
+    def check_to_the_end(self):
+        machine = self.run_check()
+        self.assert_true(machine.screen)
+        assert machine.screen.status == bool(self.mistakes)
+        assert ("Done" in text_of(machine.screen)) == (not self.mistakes)
+
+    @rule(is_edit=st.booleans())
+    def fix_all_and_check(self, is_edit):
+        self.version += is_edit
+        self.mistakes.clear()
+        self.check_to_the_end()
+        assert self.store.of(name_solution([ROOT / MINE], ROOT)) == []
+        assert {job.part.name for job in self.run_check().jobs if job.check == HUNT} == {"2A", "2B"}
+
+    def assert_true(self, screen):
+        """A check shows only mistakes that still exist."""
+        existing = {f"mistake {mistake.seed}" for mistake in self.mistakes}
+        assert {finding.record.message for finding in screen.mistakes} <= existing
+        assert existing or "failed)" not in text_of(screen)
+        assert screen.is_done == ("Done" in text_of(screen))
+
+
+TestStudent = Student.TestCase
+TestStudent.settings = settings(
+    max_examples=60,
+    stateful_step_count=10,
+    derandomize=True,
+    database=None,
+    deadline=None,
+    suppress_health_check=list(HealthCheck),
+)
