@@ -16,6 +16,7 @@ from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.debugger_calls import debugger_replaced
 from labrun.watchers.discarded_logs import logs_discarded
+from labrun.watchers.protected_files import files_protected, limit_hidden_files
 from labsim import World
 from labsim.scheduler.core import Schedule
 from labsim.scheduler.thread_exit import untraced
@@ -35,6 +36,10 @@ class WorldTrial(TrialRun):
     race_share: float | None = None  # the value of --race-share, or None without the race detector
     keep_journal: bool = False
     is_repetition: bool = False  # whose output is hidden
+
+    def run(self, test: LabTest | None = None) -> None:
+        limit_hidden_files()
+        super().run(test)
 
     def _start_journal(self, world: World) -> Journal | None:
         """Create the journal, if it is kept or if the paper's rules need it."""
@@ -101,13 +106,14 @@ def failure_of(trial: TrialRun, test: LabTest) -> Exception | None:
 
 @contextmanager
 def no_output() -> Iterator[None]:
-    """Discard the output, logs and warnings of a trial that only examines a solution, and ignore its breakpoints."""
+    """Hide a run: discard its output, logs, warnings and changes to files, and ignore its breakpoints."""
     with (
         debugger_replaced(lambda call, frame: None),
         open(os.devnull, "w", errors="replace") as nothing,
         redirect_stdout(nothing),
         redirect_stderr(nothing),
         logs_discarded(),
+        files_protected(),
         warnings.catch_warnings(),
     ):
         warnings.simplefilter("ignore")

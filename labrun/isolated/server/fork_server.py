@@ -38,7 +38,10 @@ class Forked(Protocol):
 
 
 def serve(
-    load: Callable[[Begin], object], become: Callable[[socket.socket], NoReturn], sandbox: Forked | None
+    load: Callable[[Begin], object],
+    become: Callable[[socket.socket], NoReturn],
+    sandbox: Forked | None,
+    at_exit: Callable[[], object] = lambda: None,
 ) -> NoReturn:
     """Obey the judge's commands. `load` prepares for a solution; `become` runs a server in a forked process."""
     judge = socket.socket(fileno=0)
@@ -49,6 +52,7 @@ def serve(
         if not data:
             for process in running:  # the judge was killed
                 _wait_for(process, kill=True)
+            at_exit()
             os._exit(0)
         number, command, value = COMMAND.unpack(data)
         ended, status = False, 0

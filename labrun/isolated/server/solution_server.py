@@ -34,7 +34,6 @@ from labrun.isolated.server.maker import Maker
 from labrun.isolated.server.stubs import Judge, Stubs
 from labrun.solution.locate import Solution
 from labrun.watchers.debugger_calls import debugger_replaced
-from labrun.watchers.discarded_logs import logs_discarded
 
 __tracebackhide__ = True
 
@@ -114,9 +113,6 @@ class SolutionServer:
         for module in (self._import("os"), self._import(os.name)):  # os takes _exit from posix
             module._exit = functools.partial(self._exit, module._exit, os.getpid())
         self._until_exit.enter_context(debugger_replaced(self._refuse_debugger))
-        if question.is_repetition:
-            self._until_exit.enter_context(logs_discarded())
-            self._threading.__builtins__["open"] = open  # the builtins of the world's modules
         self._answering[question.id] = self._threading.get_ident()
         self._methods_of_harness = question.methods
         self._maker = maker_class(question)(self._import, self._stubs)

@@ -49,6 +49,7 @@ from labrun.trials.simulated_world import (
     server_of,
     stacks_of,
 )
+from labrun.watchers.protected_files import files_protected
 from labsim import SimulationError, World
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread
@@ -230,13 +231,18 @@ def _files(begin: Begin) -> dict[str, Any]:
 class _Worlds:
     """The open world that the next server processes inherit."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, shares_files: bool) -> None:
+        self._shares_files = shares_files  # with the student. A sandbox gives each process its own folder
         self._context = contextlib.ExitStack()
+        self.hidden_files = contextlib.ExitStack()  # belongs to the fork server, because a server may be killed
 
     def prepare(self, begin: Begin) -> None:
         """Open a world for a solution, and close the previous one."""
         gc.unfreeze()  # the last world
         self._context.close()
+        self.hidden_files.close()
+        if begin.load.is_repetition and self._shares_files:
+            self.hidden_files.enter_context(files_protected())
         if begin.evidence:
             importlib.import_module("labrun.watchers.locked_calls")  # so that not each server process imports it
         self._world = World(
@@ -286,8 +292,8 @@ class _Worlds:
 
 def main(sandbox: fork_server.Forked | None = None) -> NoReturn:
     """Run the fork server of these processes."""
-    worlds = _Worlds()
-    fork_server.serve(worlds.prepare, worlds.become_server, sandbox)
+    worlds = _Worlds(shares_files=sandbox is None)
+    fork_server.serve(worlds.prepare, worlds.become_server, sandbox, at_exit=worlds.hidden_files.close)
 
 
 def _run(world: World, stream: Connection, begin: Begin) -> None:

@@ -393,7 +393,8 @@ def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
     load = Judge.load(Solutions.of(found))
     for seconds, names in ((2.0, ["raft.py", "short.py"]), (0.0, [])):
         monkeypatch.setattr(virtual_server, "MAX_COMPILING", seconds)
-        virtual_server._Worlds().prepare(Begin(b"", load, 0, "random", None, b"", False))
+        worlds = virtual_server._Worlds(shares_files=True)
+        worlds.prepare(Begin(b"", load, 0, "random", None, b"", False))
         assert compiled == names
         compiled.clear()
 
@@ -407,7 +408,8 @@ def test_all_pieces_are_compiled_and_parsed_before_the_servers_start(monkeypatch
     monkeypatch.setattr(virtual_server, "read_source", parsed.append)
     pieces = lab_of_part("3A").pieces
     found = [locate.find(piece.files[0].reference, HOME, piece) for piece in pieces]
-    virtual_server._Worlds().prepare(Begin(b"", Judge.load(Solutions.of(*found)), 0, "random", None, b"", True))
+    worlds = virtual_server._Worlds(shares_files=True)
+    worlds.prepare(Begin(b"", Judge.load(Solutions.of(*found)), 0, "random", None, b"", True))
     assert {HOME / "raft/raft.py", HOME / "kvraft/server.py", HOME / "kvraft/client.py"} <= set(compiled)
     assert parsed == list(map(str, compiled))
 

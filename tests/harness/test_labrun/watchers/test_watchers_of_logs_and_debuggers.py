@@ -1,6 +1,5 @@
 """Tests of what students leave in their Raft: log files, logging libraries and calls of the debugger."""
 
-import builtins
 import logging
 import sys
 
@@ -64,39 +63,13 @@ def test_repetition_of_a_failure_writes_no_log(lab, how):
     assert "ended differently" not in result.stdout.str()
 
 
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "with open(path, 'a') as file: file.write('again'); file.flush(); os.fsync(file.fileno())",
-        "with open(path, 'ab', buffering=0) as file: file.write(b'again')",
-        "pathlib.Path(path).write_text('again')",
-        "logging.basicConfig(filename=path, filemode='w'); logging.error('again')",
-        "logging.getLogger().addHandler(logging.handlers.RotatingFileHandler(path)); logging.error('again')",
-    ],
-)
-def test_hidden_run_leaves_logs_as_they_are(tmp_path, caplog, statement):
-    log, program = tmp_path / "raft.log", tmp_path / "program.py"
-    log.write_text("first")
-    program.write_text(f"import logging.handlers, os, pathlib\npath = {str(log)!r}\n{statement}")
-    original = builtins.open
+def test_hidden_run_logs_nothing_to_pytest(tmp_path, caplog):
+    program = tmp_path / "program.py"
+    program.write_text("import logging\nlogging.error('again')")
     with no_output(), World("hidden", fresh=[]) as world:
         world.load("program", program)
     logging.error("afterwards")
-    assert (log.read_text(), caplog.messages, builtins.open) == ("first", ["afterwards"], original)
-
-
-def test_hidden_run_can_read_its_own_files_and_pytest_can_write(tmp_path):
-    program, cache = tmp_path / "program.py", tmp_path / "cache"
-    cache.write_text("old")
-    program.write_text(
-        "import pathlib\nstate = pathlib.Path(__file__).with_name('state')\n"
-        "for text in 'ab':\n    state.write_text(text)\n    assert state.read_text() == text"
-    )
-    with no_output():
-        with World("hidden", fresh=[]) as world:
-            world.load("program", program)
-        cache.write_text("new")
-    assert cache.read_text() == "new"
+    assert caplog.messages == ["afterwards"]
 
 
 @pytest.mark.slow_except("real")
