@@ -239,16 +239,26 @@ def explain_empty_selection(config: pytest.Config) -> list[str]:
     parts, keyword = config.option.markexpr, config.option.keyword
     lab = own_lab(config)
     every = lab.parts if lab else tuple(PARTS.values())
-    known = [part for part in every if part.name in parts]
+    folder = lab.tests if lab else TESTS
+    present = [part for part in every if lab or (folder / part.file).is_file()]  # a handout omits later parts
+    listed = ", ".join(part.name for part in present)
+    known = [part for part in present if part.name in parts]
     if get_option(config, "--hunt") and keyword:
-        return [f"--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m {every[1].name}"]
+        example = present[1] if len(present) > 1 else every[0]
+        return [f"--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m {example.name}"]
     if parts and not known:
-        return [f"-m {parts!r} selects no part of the lab. The parts are {', '.join(part.name for part in every)}"]
+        meant = next((part for part in every if part.name in parts.upper()), None)
+        if meant is None:
+            return [f"-m {parts!r} selects no part of the lab. The parts are {listed}"]
+        if meant in present:
+            return [f"-m {parts!r} selects no part of the lab: write {meant.name}, with a capital letter"]
+        return [f"this handout has no tests of part {meant.name}, only of {listed}. Ask your course for an update"]
     if not keyword:
         return []
     lines = [f"-k {keyword!r} selects no test. The lab's tests are:"]
     for part in known or (lab or DEFAULT_LAB).parts:
-        lines.append(f"  {part.name}: {', '.join(names_in_file((lab or DEFAULT_LAB).tests / part.file))}")
+        if part in present:
+            lines.append(f"  {part.name}: {', '.join(names_in_file(folder / part.file))}")
     return lines
 
 
