@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from kvraft._harness import released_names
 from labrun.lab_files import STUDENT_PACKAGES
 from tools.public_names import (
     LISTS,
@@ -117,9 +118,10 @@ def test_manual_names_the_same_public_modules() -> None:
 
 @pytest.mark.slow
 def test_mypy_finds_the_public_names(tmp_path: Path) -> None:
-    """The two releases whose names all work. Running the program would not show that a type checker can read it."""
-    names = {name for release in RELEASES[-2:] for name in names_of(release) if name.module in PUBLIC_MODULES}
+    """The releases whose names all work. Running the program would not show that a type checker can read it."""
+    names = {name for release in RELEASES[4:] for name in names_of(release) if name.module in PUBLIC_MODULES}
     imports = {(name.module, name.name) for name in names if name.name and "." not in name.name}
+    imports -= {("kvraft.config", alias) for alias in vars(released_names)}  # no release has exported them to mypy
     lines = [f"from {module} import {name} as name{n}" for n, (module, name) in enumerate(sorted(imports))]
     (tmp_path / "program.py").write_text("\n".join(lines))
     command = [sys.executable, "-m", "mypy", "--follow-imports=silent", tmp_path / "program.py"]

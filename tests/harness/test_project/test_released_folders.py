@@ -13,6 +13,8 @@ report with a journal; and a student's folder with the caches of --check and of 
 `released/4856d3b.tar.xz` also has a finished grading of part 4A, a report of part 4B with a journal, and the caches of a
 student's --check.
 
+`released/f1393c3.tar.xz` also has a student's folder, with a report of failures and the caches for test_released_caches.py.
+
 `released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -26,7 +28,6 @@ import json
 import re
 import shutil
 import sys
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -40,18 +41,12 @@ from support.course.instant_judge import judge_at_once
 from support.course.small_course import SmallCourse
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
+from support.released import unpack
 from tools.public_names import RELEASES
 
-RELEASED = Path(__file__).with_name("released")
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
 PARTS_OF_TESTS = dict.fromkeys(TESTS, "2A")
 BOB = "def Make(*a):\n    return 1\n"
-
-
-def unpack(name: str, to: Path, folder: str = "") -> None:
-    with tarfile.open(RELEASED / f"{name}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python has filters since 3.11.4
-        archive.extractall(to, [member for member in archive if member.name.startswith(folder)])
 
 
 @pytest.fixture(params=RELEASES)
@@ -351,6 +346,14 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
     results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
     assert (results.tallies, results.findings) == ({}, [])
     assert [finding.record.test for finding in results.to_repeat] == ["TestMethod2A"]
+
+
+@pytest.mark.parametrize("released", ["f1393c3"], indirect=True)
+def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
+    report = released / "student/report"
+    records = map(from_line, (report / "records.jsonl").read_bytes().splitlines())
+    failure = next(record for record in records if not record.passed)
+    assert f"<title>{failure.test}" in page((report / failure.journal).read_text().splitlines())
 
 
 of_4856d3b = pytest.mark.parametrize("released", ["4856d3b"], indirect=True)

@@ -19,6 +19,7 @@ import contextlib
 import functools
 import importlib
 import inspect
+import math
 import os
 import re
 import subprocess
@@ -31,7 +32,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c", "4856d3b"]
+RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c", "4856d3b", "f1393c3"]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
 
@@ -208,7 +209,7 @@ def what_broke(old: Name) -> str:
 
 
 def parse_signature(parameters: str) -> Signature:
-    return inspect.signature(eval(f"lambda {parameters[1:-1]}: None"))
+    return inspect.signature(eval(f"lambda {parameters[1:-1]}: None", {"inf": math.inf}))
 
 
 def accepts_all_calls(new: Signature, old: Signature) -> bool:
