@@ -49,7 +49,7 @@ from labrun.trials.similar_failure import Similar, find_similar, symptom_of, wit
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTrial, Window
 from labrun.trials.which_half import TRIALS, compare_pieces
-from labrun.trials.world_trial import failure_of
+from labrun.trials.world_trial import WorldTrial, failure_of
 from labrun.watchers.polling import Polling, find_polling
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
@@ -516,7 +516,10 @@ class LabTestRunner(ItemRunner):
         s.paper_rules = "fail" if s.paper else "off"
         s.watch, s.picture = (), False
         for first in range(s.seeds.first, s.seeds.first + number):
-            yield self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
+            trial = self._make_execution(solutions, replace(s, seeds=Seeds(first)), lambda line: None)
+            assert isinstance(trial, WorldTrial)
+            trial.is_repetition = True  # so that isolated servers hide their output and their files, too
+            yield trial
 
 
 class _HiddenSubtests:

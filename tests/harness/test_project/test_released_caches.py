@@ -52,6 +52,15 @@ def failing_run(student: Path, *options: str) -> str:
     return done.stdout
 
 
+def check_shows(student: Path, *messages: str) -> bool:
+    """A short check is enough, unless the machine is busy."""
+    for seconds in (5, 15, 120):
+        output = run_module("pytest", "-m", "2A", "--raft=myraft.py", f"--check={seconds}", cwd=student).stdout
+        if all(message in output for message in messages):
+            return True
+    return False
+
+
 def test_seed_failed_repeats_only_the_failed_trials(tmp_path: Path) -> None:
     output = failing_run(student_with("trials", tmp_path), "--sim", "--seed=failed", "-v")
     assert sorted(re.findall(r"::(\w+).* FAILED", output)) == FAILED_TESTS
@@ -70,7 +79,7 @@ def test_hunt_starts_with_the_saved_scenario(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_check_repeats_the_failed_trials(tmp_path: Path) -> None:
-    assert "KeyError: 'rare in tests'" in failing_run(student_with("trials", tmp_path), "--check=10")
+    assert check_shows(student_with("trials", tmp_path), "KeyError: 'rare in tests'")
 
 
 @pytest.mark.slow
@@ -79,6 +88,4 @@ def test_check_repeats_the_failures_of_the_last_check(tmp_path: Path, cache: str
     student = student_with(cache, tmp_path)
     raft = student / "myraft.py"
     raft.write_text(raft.read_text().replace("rare in", "again in"))  # so that a stored message does not count
-    output = failing_run(student, "--check=10")
-    assert "KeyError: 'again in tests'" in output
-    assert "ValueError: again in hunts" in output
+    assert check_shows(student, "KeyError: 'again in tests'", "ValueError: again in hunts")

@@ -35,10 +35,14 @@ import pytest
 from labgrade.__main__ import main
 from labgrade.running import batch
 from labrun.check import results as check_results
+from labrun.known_failures.old_releases import OldFailures
+from labrun.known_failures.store import KnownFailures, name_solution
 from labrun.record import from_line
+from labrun.trial_id import function_in
 from labwatch.picture import page
 from support.course.instant_judge import judge_at_once
 from support.course.small_course import SmallCourse
+from support.fake_check import Cache
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.released import unpack
@@ -340,12 +344,18 @@ def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None
     ]
 
 
-def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> None:
-    (file,) = Path("student/.pytest_cache/v/lab/check").iterdir()
-    cache = {"key": json.loads(file.read_text())}
-    results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
+def failed_in_check(student: Path) -> list[str]:
+    """Move the findings of a release's check into the store, and return their test functions."""
+    (file,) = (student / ".pytest_cache/v/lab/check").iterdir()
+    cache, store = Cache(key=json.loads(file.read_text())), KnownFailures(student)
+    OldFailures(cache, store, student, lambda part: [Path("raft.py")]).move_for_check("key", [])
+    results = check_results.load(cache, "key", check_results.Results("today's", 5))
     assert (results.tallies, results.findings) == ({}, [])
-    assert [finding.record.test for finding in results.to_repeat] == ["TestMethod2A"]
+    return [function_in(failure.test) for failure in store.of(name_solution([Path("raft.py")], student))]
+
+
+def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> None:
+    assert failed_in_check(Path("student")) == ["TestMethod2A"]
 
 
 @pytest.mark.parametrize("released", ["f1393c3"], indirect=True)
@@ -390,7 +400,4 @@ def test_journal_with_several_groups_gives_a_picture(released: Path) -> None:
 
 @of_4856d3b
 def test_cache_of_check_keeps_its_failure(released: Path) -> None:
-    (file,) = (released / "student/.pytest_cache/v/lab/check").iterdir()
-    cache = {"key": json.loads(file.read_text())}
-    results = check_results.load(cache, "key", check_results.Results("today's", 5), start_again=False)
-    assert "TestInitialElection2A" in [finding.record.test for finding in results.to_repeat]
+    assert "TestInitialElection2A" in failed_in_check(released / "student")

@@ -184,6 +184,43 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     assert found[-1].record.repeat in result.outlines
 
 
+@pytest.mark.slow
+def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> None:
+    methods = """
+    def persist(self, *args, **kwargs):
+        pass
+
+    def Start(self, command):
+        if self.commitIndex:
+            raise ValueError("a later mistake")
+        return super().Start(command)
+"""
+    lab.solution(changed(INHERITED, methods=methods), "my.py")
+    job = Job(Part("2C", ()), HUNT, (Key("TestHunt2C", 1),), 900.0, is_first_hunt=True)
+    with closing(ended(job, workers, "--raft=my.py")) as running:
+        *scenarios, hunt = running.new_outcomes()
+    later = next(outcome for outcome in scenarios if "a later mistake" in outcome.record.message)
+    assert scenarios[0].record.broken_rules[0] in later.listed_rules
+    assert hunt.failures == hunt.scenarios
+
+
+@pytest.mark.slow
+def test_job_that_ends_in_a_hidden_run_leaves_its_failure(workers: Workers) -> None:
+    source = """
+@pytest.fixture
+def steps():
+    return [os.abort, list]
+
+def TestTwice2A(make_config, steps):
+    steps.pop()()
+    make_config(1).fail("a mistake")
+"""
+    Path("test_twice.py").write_text(MARKED + source)
+    job = Job(Part("2A", ("TestTwice2A",)), TESTS, (Key("TestTwice2A", 1),), 1.0)
+    with closing(ended(job, workers, "test_twice.py")) as running:
+        assert (running.new_outcomes(), running.unexplained().record.message) == ([], "a mistake")
+
+
 # The trial says where it runs, and then waits for its end.
 WAITS = f"""{MARKED}
 import pathlib, tempfile, time

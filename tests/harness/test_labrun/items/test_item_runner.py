@@ -2,6 +2,7 @@
 
 import json
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -25,6 +26,7 @@ def TestSecond2A(make_config):
 RAISES = "    def ticker(self):\n        wanted = 70 + 7\n        self.log[wanted]\n"
 RAISES_IN_REAL_TIME = "    def ticker(self):\n        self.log[int(time.time() > 1.5e9)]\n"  # or else elects nobody
 SILENT = "    def becomeLeaderIfElected(self):\n        pass\n"
+COUNTS_KILLS = "    def Kill(self):\n        super().Kill()\n        import os\n        os.write(1, b'<killed>')\n"
 OTHER_RUN = "facts of another run that fails alike: --sim --seed 4"
 
 
@@ -69,12 +71,61 @@ def test_isolated_solution_stays_out_of_the_judges_process(lab):
 
 @pytest.mark.parametrize(("options", "recordings"), [([], 1), (["--report=out"], 2)])
 def test_mistake_is_recorded_once_unless_each_failure_has_a_report(lab, options, recordings):
-    counts = "    def Kill(self):\n        super().Kill()\n        import os\n        os.mkdir('kills/' + str(len(os.listdir('kills'))))\n"
-    kills = lab.pytester.mkdir("kills")
-    output = run(lab, SILENT + counts, "--sim", *options)
-    assert len(list(kills.iterdir())) == 3 * (2 + recordings)
+    output = run(lab, SILENT + COUNTS_KILLS, "--sim", "-s", *options)
+    assert output.count("<killed>") == 3 * (2 + recordings)
     assert output.count("and sent no heartbeat") == 1
     assert "also in TestSecond2A" in output
+
+
+def test_broken_rule_is_recorded_once_in_a_run(lab):
+    lab.solution(changed(INHERITED, methods=f"    def persist(self, *args, **kwargs):\n        pass\n{COUNTS_KILLS}"))
+    output = lab.run_quick("--raft=raft.py", "--sim", "-s", source=TESTS.replace("2A", "2C")).stdout.str()
+    assert "2 broke a rule of the paper" in output
+    assert output.count("<killed>") == 3 * (2 + 1)
+
+
+HIDDEN_RUN = """
+import os, signal, pytest
+
+@pytest.fixture
+def runs():
+    return []
+
+def test_fails(make_config, runs):
+    runs.append(1)
+    with make_config(1) as cfg:
+        if len(runs) > 1:
+            IN_HIDDEN_RUN
+        cfg.fail("a mistake")
+"""
+
+
+@pytest.mark.parametrize("option", ["-q", "--sim", pytest.param("-n1", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("trouble", ["raise KeyboardInterrupt", "pytest.skip()"])
+def test_trouble_in_a_hidden_run_loses_no_failure(lab, option, trouble):
+    source = HIDDEN_RUN.replace("IN_HIDDEN_RUN", trouble)
+    result = lab.run_quick(option, "--report=out", "--junitxml=out.xml", source=source)
+    assert "a mistake" in result.stdout.str().partition("first failure")[2]
+    assert [record["message"] for record in records_of(lab)] == ["a mistake"]
+    assert "a mistake" in Path("out.xml").read_text()
+    assert list(Path(".pytest_cache/d/lab-failures").glob("*.json"))
+
+
+@needs_fork
+def test_timer_has_stopped_before_a_hidden_run(lab):
+    source = HIDDEN_RUN.replace("IN_HIDDEN_RUN", "os.write(1, b'timer: %d.' % runs[0](0)[0])")
+    source = source.replace("return []", "return [signal.getitimer]").replace("> 1", "> 2")
+    assert "timer: 0." in lab.run_quick("--timeout=100", "-s", source=source).stdout.str()
+
+
+def test_explanation_is_printed_once_without_a_summary(lab):
+    assert run(lab, RAISES, "--sim", "--no-summary").count("-k TestFirst2A") == 1
+
+
+def test_output_says_how_to_see_what_it_leaves_out(lab):
+    source = TESTS.replace("cfg.checkOneLeader()", "print('line\\n' * 5000); cfg.fail('a mistake')")
+    assert "-s shows all prints" in lab.run_quick("--sim", "-x", source=source).stdout.str()
+    assert "--columns shows only failed tests" in lab.run_quick("--sim", "--columns").stdout.str()
 
 
 def test_thread_without_a_tuple_is_named_with_the_line_that_started_it(lab):

@@ -1,0 +1,55 @@
+"""Measure which stalls a correct Raft tolerates: `python tests/harness/tools/bench_stalls.py 0.7 3 -m 2B --trials 8 -n 12`.
+
+It stops a run of pytest again and again, and counts the failures that the lab has excused, and those that it has not.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import random
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+
+from labrun.record import Record, from_line, without_numbers
+from labrun.report import RECORDS
+
+
+def run_with_stalls(stall: float, gap: float, options: list[str]) -> list[Record]:
+    with tempfile.TemporaryDirectory() as folder:
+        command = [sys.executable, "-m", "pytest", "-pno:cacheprovider", f"--report={folder}", *options]
+        run = subprocess.Popen(command, stdout=subprocess.DEVNULL, process_group=0)
+        while run.poll() is None:
+            os.killpg(run.pid, signal.SIGSTOP)
+            try:
+                time.sleep(stall)
+            finally:
+                os.killpg(run.pid, signal.SIGCONT)
+            time.sleep(gap * random.uniform(0.5, 1.5))
+        return [from_line(line) for line in Path(folder, RECORDS).read_bytes().splitlines()]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("stall", type=float, help="its seconds")
+    parser.add_argument("gap", type=float, help="the mean seconds between two stalls")
+    own, for_pytest = parser.parse_known_args()
+    records = run_with_stalls(own.stall, own.gap, for_pytest)
+    lines: Counter[str] = Counter()
+    for record in records:
+        lines.update(f"excused  {record.test}: {without_numbers(message)}" for message in record.excused)
+        if record.cause not in ("", "load"):
+            lines[f"BLAMED   {record.test}: {without_numbers(record.message)}"] += 1
+    for line in sorted(lines):
+        print(f"{lines[line]:4} {line}")
+    causes = Counter(record.cause or "passed" for record in records)
+    print(f"{len(records)} trials, {sum(bool(record.excused) for record in records)} with an excuse: {dict(causes)}")
+
+
+if __name__ == "__main__":
+    main()
