@@ -17,7 +17,7 @@ def setting_words(config: pytest.Config) -> list[str]:
     given = " ".join([*map(str, config.invocation_params.args), os.environ.get("PYTEST_ADDOPTS", "")])
     values = {
         "-o": option.override_ini or [],
-        "-p": [plugin for plugin in option.plugins if not plugin.startswith("no:")],
+        "-p": [plugin for plugin in option.plugins if not plugin.startswith(("no:", "labrun."))],
         "-W": [warning for warning in option.pythonwarnings or [] if warning != ALREADY_IMPORTED],
     }
     words = _project_words(config)

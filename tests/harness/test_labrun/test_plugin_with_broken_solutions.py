@@ -102,7 +102,7 @@ def test_exception_in_make_shows_lines_of_the_solution(lab: Lab) -> None:
         "*make_config(3)*",
         "raft.py:2: in Make",
         "E *ValueError: no server",
-        "pytest -m 2A -k TestInitialElection2A --raft raft.py --seed",
+        "pytest -m 2A -k TestInitialElection2A --raft raft.py -c *pyproject.toml --seed",
     )
 
 

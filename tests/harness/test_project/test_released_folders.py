@@ -42,7 +42,6 @@ from labrun.trial_id import function_in
 from labwatch.picture import page
 from support.course.instant_judge import judge_at_once
 from support.course.small_course import SmallCourse
-from support.fake_check import Cache
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.released import unpack
@@ -347,7 +346,7 @@ def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None
 def failed_in_check(student: Path) -> list[str]:
     """Move the findings of a release's check into the store, and return their test functions."""
     (file,) = (student / ".pytest_cache/v/lab/check").iterdir()
-    cache, store = Cache(key=json.loads(file.read_text())), KnownFailures(student)
+    cache, store = {"key": json.loads(file.read_text())}, KnownFailures(student)
     OldFailures(cache, store, student, lambda part: [Path("raft.py")]).move_for_check("key", [])
     results = check_results.load(cache, "key", check_results.Results("today's", 5))
     assert (results.tallies, results.findings) == ({}, [])

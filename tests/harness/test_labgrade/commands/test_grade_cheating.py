@@ -7,12 +7,15 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from labgrade.__main__ import main
 from labgrade.running import batch
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import Plan, Run
 from labrun.record import Record
+from labrun.trial_id import Key
+from labrun.worker.exchange import UNEXPLAINED, Outcome, Task
 from support.course.grading import grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -253,7 +256,7 @@ def simulate_busy_machine(monkeypatch: pytest.MonkeyPatch, times: int) -> None:
         for record in new_records(self):
             if left[0]:
                 left[0] -= 1
-                record = record.changed(outcome="failed", cause="load", message="the machine was too busy to judge")
+                record = record.changed(outcome="failed", cause="load", message="too busy", excused=("no leader",))
             yield record
 
     monkeypatch.setattr(Run, "new_records", busy)
@@ -270,6 +273,16 @@ def test_trials_on_a_busy_machine_run_again(
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10
     assert "run again, as the machine was too busy to judge: 2 trials" in capsys.readouterr().out
+    assert "failed while the machine was busy: no leader" in grades_of(tmp_path / "out")["ann"]["look"][0]
+
+
+def test_judge_that_is_killed_in_a_hidden_run_keeps_the_result_of_its_trial(tmp_path: Path) -> None:
+    run, trials = Run(tmp_path), [Key("TestX2A", 0), Key("TestX2A", 1)]
+    run.prepare(Plan("trials", "isolated", 1, "", "", "", trials), Task(trials))
+    record = Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="isolated", outcome="failed", cause="load")
+    (run.box / UNEXPLAINED).write_bytes(msgspec.json.encode(Outcome(record)))
+    assert [run.add_unexplained(trial) for trial in trials] == [True, False]
+    assert [record.cause for record in run.new_records()] == ["load"]
 
 
 @pytest.mark.usefixtures("one_test")

@@ -22,7 +22,7 @@ from labrun.command_line.settings import Settings
 from labrun.items.seen_failures import remember_trial
 from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario, name_solution
 from labrun.trial_id import TrialId
-from support.fake_check import Cache, Machine, record_of, text_of
+from test_labrun.check.fake_check import Cache, Machine, record_of, text_of
 
 ROOT = Path(__file__).parents[4]
 TESTS = {"TestX2A": "2A", "TestY2A": "2A", "TestX2B": "2B"}

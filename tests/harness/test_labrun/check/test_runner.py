@@ -21,7 +21,18 @@ from labrun.scoring import Scoring
 from labrun.trial_id import Key
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
-from support.fake_check import EXTENDED, PARTS, POINTS, POLICY, VIRTUAL, Cache, Machine, Verdict, record_of, text_of
+from test_labrun.check.fake_check import (
+    EXTENDED,
+    PARTS,
+    POINTS,
+    POLICY,
+    VIRTUAL,
+    Cache,
+    Machine,
+    Verdict,
+    record_of,
+    text_of,
+)
 
 
 def fails(where: str, what: str, **fields: Any) -> Verdict:

@@ -53,7 +53,7 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
             "2B * not run",
             "*= 1. 2A, failure in TestInitialElection2A in virtual time =*",
             "expected one leader, got none*",
-            "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton --sim --paper --seed 1",
+            "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton -c * --sim --paper --seed 1",
             "Not done: 1 failure. *",
         ]
     )

@@ -919,7 +919,7 @@ def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypat
         "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.sleep(0.001)\n"
         "        raise LabFailure('no answer', cause='deadlock')\n"
     )
-    monkeypatch.setitem(busy_machine.MIN_LOST, "deadlock", 0.0)
+    monkeypatch.setitem(busy_machine.TOLERANCE_BY_CAUSE, "deadlock", busy_machine.Tolerance(0.0, 15.0))
 
     def fail(min_standstill: float) -> None:
         monkeypatch.setattr(real_clock, "MIN_STANDSTILL", min_standstill)
