@@ -176,6 +176,14 @@ def test_check_one_leader_fails_for_two_leaders_in_one_term(cluster: Cluster) ->
         cfg.checkOneLeader()
 
 
+@pytest.mark.parametrize("terms", [(3, 2, 2), (2, 3, 2), (2, 2, 3)])
+def test_leader_of_a_newer_term_hides_no_two_leaders_of_an_older_one(cluster: Cluster, terms: tuple[int, ...]) -> None:
+    cfg = cluster.make(3)
+    cluster.states(*((term, True) for term in terms))
+    with raises(r"term 2 has 2 \(>1\) leaders"):
+        cfg.checkOneLeader()
+
+
 def test_check_one_leader_fails_after_ten_rounds_without_leader(cluster: Cluster) -> None:
     cfg = cluster.make(2)
     with raises(r"expected one leader, got none: connected servers said \(term, leader\) \{0: \(1, False\), 1: \(1, F"):
