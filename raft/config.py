@@ -130,6 +130,7 @@ class Config(shared.Config, RaftGroup):
         self.delays = Delays(self.net, self._routes, self._note)
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
+        self._services.own_intervals = self.delays.snapshot_intervals
         self._channels: list[ApplyCh] = []
         self._duties = Duties(self, self._services, self.one)
 

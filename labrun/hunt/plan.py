@@ -106,6 +106,7 @@ class Plan(ABC):
     config: Mapping[str, int | bool] = field(default_factory=dict)  # more arguments of make_config
     patterns: Sequence[Pattern] = ()  # a pattern that is listed again gets more scenarios
     boundaries: Sequence[Pattern] = ()  # patterns for single positions, which are varied less often
+    ungraded: Sequence[Pattern] = ()  # patterns that a policy's hunt leaves out
     harm_of: Mapping[str, Pattern] = field(default_factory=dict)  # by rule: shows the harm of breaking it
 
     @abstractmethod
@@ -135,6 +136,10 @@ class Plan(ABC):
     @abstractmethod
     def trial(self, habits: Any, **fields: Any) -> ScenarioTrial:
         """Return a trial with these fields. `habits` is the result of `probe`, or None for a trial that never runs."""
+
+    def is_graded(self, scenario: Scenario) -> bool:
+        """Return False if the scenario has steps that only the `ungraded` patterns have."""
+        return True
 
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
         """Return the arguments of make_config that follow the number of servers."""

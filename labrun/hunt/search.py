@@ -3,6 +3,8 @@
 A hunt counts the situations that its scenarios bring about. Some of the next scenarios are variants of one that has
 shown a rare situation, so the hunt spends its time where it has seen least.
 
+A student's hunt has the scenarios of a policy's hunt with the same seed, and the plan's ungraded patterns between them.
+
 Shrinking first replaces the waits of a scenario by pauses of the same length, which are shorter to read.
 """
 
@@ -34,6 +36,8 @@ BOUNDARY_SHARE = 0.3  # of the scenarios in a part with boundaries; the shares a
 UNTRIED_SHARE = 0.6  # of the first scenarios, for the patterns that the hunt has not tried yet
 DUTY_SHARE = 0.3  # of the scenarios, after which the servers' duties are checked
 EXTENDED_SHARE = 0.4  # of the scenarios, which get a longer or a further fault
+FIRST_UNGRADED_EVERY = 5  # one of so many scenarios follows an ungraded pattern, during their first round
+UNGRADED_EVERY = 25  # the same afterwards: a long log takes as much time as several other scenarios
 MAX_SEED = 100_000  # for a world: short seeds are easier to read
 
 
@@ -71,6 +75,7 @@ class Hunt:
     search_time: float = 0.0  # seconds of real time without shrinking
     began: float = field(default_factory=time.monotonic)
     cpu_began: float = field(default_factory=time.process_time)
+    _graded_scenarios: int = field(default=0, init=False)  # so far
     _seen: Counter[Hashable] = field(default_factory=Counter, init=False)  # in how many scenarios
     _examples: dict[Hashable, Scenario] = field(default_factory=dict, init=False)  # the shortest one with it
 
@@ -82,6 +87,11 @@ class Hunt:
     def _boundaries(self) -> Rounds:
         return self._rounds("boundaries", self.target.plan.boundaries, plain_rounds=3)
 
+    @functools.cached_property
+    def _ungraded(self) -> Rounds:
+        patterns = () if self.target.is_graded else self.target.plan.ungraded
+        return self._rounds("ungraded", patterns, plain_rounds=1)
+
     def _rounds(self, name: str, patterns: Iterable[Pattern], *, plain_rounds: int) -> Rounds:
         rng = Random(f"{self.seed}:{self.target.test}:{name}")
         return Rounds(rng, self.target.plan, self.target.possible(patterns), plain_rounds=plain_rounds)
@@ -89,7 +99,7 @@ class Hunt:
     @property
     def coverage(self) -> dict[str, Tries]:
         """For each situation that the design allows: how often it was tried, and whether it was reached."""
-        return self._patterns.tries | self._boundaries.tries
+        return self._patterns.tries | self._boundaries.tries | self._ungraded.tries
 
     @property
     def seconds(self) -> float:
@@ -135,12 +145,18 @@ class Hunt:
             self.try_next()
 
     def _is_over(self) -> bool:
-        is_round_over = self._patterns.is_first_round_over and self._boundaries.is_first_round_over
+        is_round_over = all(rounds.is_first_round_over for rounds in (self._patterns, self._boundaries, self._ungraded))
         has_enough = self.scenarios >= self.target.plan.min_round
         return self.left <= 0 or (self.amount.is_one_round and is_round_over and has_enough)
 
     def try_scenario(self, scenario: Scenario, seed: int, number: int = 0) -> Found | None:
         """Run a scenario. `number` is 0 for one that failed in an earlier hunt."""
+        outcome = self._try(scenario, seed, number)
+        if number and not outcome.kind:  # an earlier hunt must not change the scenarios of this seed
+            self._count_situations(outcome)
+        return self.found
+
+    def _try(self, scenario: Scenario, seed: int, number: int) -> Outcome:
         depth: Depth = "messages" if number % self.target.plan.inspects_every else "steps"
         self.last = outcome = self._run(scenario, seed, depth if self.inspect else "verdict")
         if self.inspect:
@@ -151,9 +167,7 @@ class Hunt:
         elif outcome.warnings:
             self.warned = self.warned or Found(outcome, number, outcome, self.cpu)
             self.warnings = outcome.warnings | self.warnings
-        if number and not outcome.kind:  # an earlier hunt must not change the scenarios of this seed
-            self._count_situations(outcome)
-        return self.found
+        return outcome
 
     def _count_situations(self, outcome: Outcome) -> None:
         self._seen.update(outcome.situations)
@@ -164,7 +178,23 @@ class Hunt:
     def try_next(self) -> None:
         """Generate the next scenario, and run it."""
         number = self.scenarios + 1
-        rng = Random(f"{self.seed}:{self.target.test}:story {number}")
+        interval = UNGRADED_EVERY if self._ungraded.is_first_round_over else FIRST_UNGRADED_EVERY
+        if self._ungraded.tries and number % interval == 0:
+            self._try_ungraded(number)
+        else:
+            self._try_graded(number)
+        self.scenarios = number
+        self.search_time = self.seconds
+        self.progress(self)
+
+    def _try_ungraded(self, number: int) -> None:
+        """Run an ungraded pattern. Its situations are not counted, because they would change the other scenarios."""
+        seed = Random(f"{self.seed}:{self.target.test}:ungraded {number}").randrange(MAX_SEED)
+        self._ungraded.note(self._try(self._ungraded.draw(), seed, number))
+
+    def _try_graded(self, number: int) -> None:
+        self._graded_scenarios += 1
+        rng = Random(f"{self.seed}:{self.target.test}:story {self._graded_scenarios}")
         rounds = self._choose_rounds(rng)
         scenario, seed = rounds.draw() if rounds else self._draw(rng), rng.randrange(MAX_SEED)
         if self.target.extended_rules == "all":  # other policies keep their scenarios, and so their points
@@ -174,9 +204,6 @@ class Hunt:
         self.try_scenario(scenario, seed, number)
         if rounds and self.last:
             rounds.note(self.last)
-        self.scenarios = number
-        self.search_time = self.seconds
-        self.progress(self)
 
     def _choose_rounds(self, rng: Random) -> Rounds | None:
         untried = [rounds for rounds in (self._patterns, self._boundaries) if rounds.has_untried]

@@ -62,6 +62,7 @@ class Delays:
     """
 
     def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None]) -> None:
+        self.snapshot_intervals: dict[int, int] = {}  # by server, from `snapshot_every`
         self._net = net
         self._routes = routes
         self._note = note
@@ -124,6 +125,13 @@ class Delays:
         """From now on, the services of exactly these servers take 50 ms for each message on applyCh (lab 2)."""
         self._note(f"slow services {sorted(servers)}")
         self._slow = frozenset(servers)
+
+    def snapshot_every(self, servers: Collection[int], interval: int) -> None:
+        """From now on, the services of these servers make snapshots at the multiples of `interval` (part 2D)."""
+        if interval < 1:
+            raise ValueError(f"snapshot_every: the interval must be at least 1, not {interval}")
+        self._note(f"services {sorted(servers)} make snapshots at multiples of {interval}")
+        self.snapshot_intervals.update(dict.fromkeys(servers, interval))
 
     def pause_service(self, server: int, index: int = 0) -> None:
         """Pause a slow or held service. The service calls this after each message, with the index that it expects."""

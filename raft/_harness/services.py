@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import io
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -50,6 +50,7 @@ class Services:
         self.max_index = 0  # the highest index that any server has applied
         # Called after each message with the server and the index that its service expects, to slow the service down.
         self.pause: Callable[[int, int], None] = lambda server, index: None
+        self.own_intervals: Mapping[int, int] = {}  # by server: an interval in place of `snapshot_interval`
         self._snapshot_interval = snapshot_interval
         self._fail = fail
         self._note = note
@@ -104,12 +105,17 @@ class Services:
                         f"apply error: server {i} apply out of order, expected index {expected}, got {m.CommandIndex}"
                     )
                 service.last_applied = m.CommandIndex
-                if (m.CommandIndex + 1) % interval == 0:
+                if self._is_snapshot_due(i, m.CommandIndex, interval):
                     snapshot = self._make_snapshot(service, m.CommandIndex)
                     self._observer.made_snapshot(i, incarnation, m.CommandIndex, snapshot)
                     cast(SnapshotRaft, rf).Snapshot(m.CommandIndex, snapshot)
             if error:
                 self._fail(error, "")
+
+    def _is_snapshot_due(self, i: int, index: int, usual_interval: int) -> bool:
+        if i in self.own_intervals:
+            return index % self.own_intervals[i] == 0
+        return (index + 1) % usual_interval == 0
 
     def _receive(self, i: int, incarnation: int, applyCh: ApplyCh) -> ApplyMsg | None:
         m: Any = applyCh.get()

@@ -1,7 +1,7 @@
 """The plan of the hunt for each part of lab 2.
 
 Parts 2A and 2B have no crashes, because their Rafts save no state. Scenarios have few commands, so that a leader passes
-which decreases nextIndex by one entry at each heartbeat.
+which decreases nextIndex by one entry at each heartbeat. After a long log, such a leader gets more time.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from labrun.labs.lab2.hunt import habits
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
 from labrun.labs.lab2.hunt.patterns import FORGOTTEN_VOTE, PATTERNS
 from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
+from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LOGS
 
 
 def _patterns_of(part: str) -> list[Pattern]:
@@ -31,6 +32,7 @@ PLANS = {
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
             patterns=_patterns_of("2B"),
+            ungraded=LONG_LOGS,
         ),
         RaftPlan(
             part="2C",
@@ -39,6 +41,7 @@ PLANS = {
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
             patterns=_patterns_of("2C"),
+            ungraded=LONG_LOGS,
             harm_of=_HARM_OF,
         ),
         RaftPlan(
@@ -50,6 +53,7 @@ PLANS = {
             probe_steps=habits.WITH_A_SNAPSHOT,
             patterns=_patterns_of("2D"),
             boundaries=BOUNDARIES,
+            ungraded=DIFFERENT_SNAPSHOTS + LONG_LOGS,
             harm_of=_HARM_OF,
         ),
     )

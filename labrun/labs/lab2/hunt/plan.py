@@ -41,10 +41,11 @@ FAULTS = (
 )
 COMMANDS = ("burst", "burst_everywhere", "trickle")
 CRASHES = ("crash", "restart", "bounce")
+UNGRADED = ("long_log", "snapshot_every")  # a policy's hunt has no such steps
 
 _NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
 _NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
-_NEEDS |= {"await_sent": "slow"}
+_NEEDS |= {"await_sent": "slow", "long_log": "burst", "snapshot_every": "slow"}
 """The kinds of steps that only patterns have. A part has each of them if it has the other kind."""
 
 
@@ -56,7 +57,7 @@ class RaftPlan(Plan):
 
     kinds: tuple[str, ...]  # of random steps
     max_burst: int = 0  # commands in one step
-    max_commands: int = 0  # in a scenario
+    max_commands: int = 0  # in a scenario, apart from a long log
     probe_steps: tuple[Step, ...] = ()  # that make the Raft send the part's kinds of requests
 
     def generate(self, rng: Random) -> Scenario:
@@ -116,6 +117,11 @@ class RaftPlan(Plan):
             yield step._replace(kind="burst")
         if step.kind == "partition" and not step.roles:
             yield step._replace(kind="cut", target=0)
+        if step.kind == "long_log" and step.commands > 1:
+            yield step._replace(commands=step.commands // 2)
+
+    def is_graded(self, scenario: Scenario) -> bool:
+        return not any(step.kind in UNGRADED for step in scenario.steps)
 
     def probe(self, solutions: Solutions) -> Habits:
         """Measure the Raft's timers and names. The scenarios will find a failure of the probe again."""

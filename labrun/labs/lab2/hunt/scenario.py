@@ -31,6 +31,7 @@ __tracebackhide__ = True
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
 FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of the duties smaller ones
+BEATS_PER_ENTRY = 2  # a leader may back up by one entry at each heartbeat, and then send one at each
 
 POLL = 20  # ms between two looks at the state for which a step waits
 
@@ -80,6 +81,7 @@ class ScenarioRun:
         self._partitioned = False
         self._faults: set[str] = set()  # the methods of the harness that have made the network worse
         self._commands = 0
+        self._long_log = 0  # how many of the commands belong to a long log
         self._cast = list(range(scenario.servers))  # by role: the server
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
         self._has_slow_services = False
@@ -114,6 +116,9 @@ class ScenarioRun:
         self.checking = True
         if self._wait_for_calls:
             yield f"cfg.sleep({MAX_CALL_TIME})"
+            if self._long_log:
+                catching_up = self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * self._long_log))
+                yield _sleep(min(catching_up, self._time_left))
         if self._wait_for_calls or not self._max_commands:
             yield "cfg.checkOneLeader()"
         if self.scenario.checks_duties and self._commands:
@@ -305,6 +310,17 @@ class ScenarioRun:
     def slow(self, step: Step) -> Iterator[str]:
         self._has_slow_services = True
         yield f"cfg.delays.slow_services({self._choose(step, set(self._cast))})"
+
+    def snapshot_every(self, step: Step) -> Iterator[str]:
+        """Let services make their snapshots at the multiples of the step's index."""
+        yield f"cfg.delays.snapshot_every({self._servers(step.roles)}, {step.at})"
+
+    def long_log(self, step: Step) -> Iterator[str]:
+        """Send commands to one server, beyond the scenario's limit. The pauses keep the leader's requests small."""
+        for i in self._choose(step, self._live):
+            self._long_log += step.commands
+            self._max_commands += step.commands
+            yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.002)", step.commands)
 
     def burst(self, step: Step) -> Iterator[str]:
         """Send commands to one server."""
