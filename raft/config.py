@@ -98,7 +98,9 @@ class Trial(shared.Trial):
         virtual: bool = False,
         host: Host | None = None,
     ) -> Self:
-        return cls(makers["raft"], seed, out, observer, host)
+        trial = cls(makers["raft"], seed, out, observer, host)
+        trial._in_virtual_time = virtual
+        return trial
 
     def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
         """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""

@@ -49,6 +49,7 @@ class ClerkTrial(raft.config.Trial):
     ) -> None:
         super().__init__(makers["raft"], seed, out, observer, host)
         self.makers.update(makers)
+        self._in_virtual_time = virtual
         self.slow_ends = SLOW_ENDS if virtual else 0
         self.history: list[Operation] = []
         self.clerk_calls: list[ClerkCall] = []
@@ -151,9 +152,10 @@ class ClerkConfig(Cluster):
                 client.check_progress()
 
     def wait_for(self, thread: threading.Thread, seconds: float) -> None:
-        """Wait up to `seconds` until a thread has ended. Raise a failure that was found in the background."""
+        """Wait up to `seconds` until a thread has ended. Raise a background failure, and check the time limit."""
         thread.join(seconds)
         self.check()
+        self._check_timeout_in_wait()
 
     @property
     def _is_paced(self) -> bool:

@@ -117,6 +117,7 @@ class Cluster:
         """Print the first line of a test, which ends with three dots, and start its figures."""
         self.print(description if description.endswith("...") else f"{description} ...")
         self._note(f"begin {description}", "begin")
+        self._passed = False  # a test may have several parts
         self._at_begin = (time.monotonic(), self.rpcTotal(), self.bytesTotal(), self._count_commands())
 
     def end(self) -> None:
@@ -135,6 +136,14 @@ class Cluster:
         """Fail the test if it has taken more than 120 s."""
         if self.seconds() > self._time_limit():
             self.fail("test took longer than 120 seconds", kind="no progress")
+
+    def _check_timeout_in_wait(self) -> None:
+        """End a test on real threads that still waits at its time limit.
+
+        A simulated world has this limit itself. There, reading the clock would also change the schedule of each seed.
+        """
+        if not self._trial._in_virtual_time and not self._finished:
+            self.checkTimeout()
 
     def _time_limit(self) -> float:
         return TIME_LIMIT
@@ -167,13 +176,15 @@ class Cluster:
             raise self._trial.failure
 
     def sleep(self, seconds: float) -> None:
-        """Pause. A failure in the background ends the pause and is raised."""
+        """Pause. A failure in the background ends the pause and is raised. Then check the time limit."""
         if seconds < LONG_PAUSE:
             self._trial.failed.wait(seconds)
         else:
             with self._checks.step(f"sleep {seconds:.3g} s"):
                 self._trial.failed.wait(seconds)
         self.check()
+        if not self._passed:
+            self._check_timeout_in_wait()
 
     def randstring(self, n: int) -> str:
         """Return n random characters."""

@@ -17,7 +17,7 @@ A test fails in these ways:
 - A check that does not hold raises LabFailure. Its message has the lab's own words, then the facts and the time.
 - An exception in a thread of the solution, which would end a Go test, is stored. The next method of Config raises it,
   and a method that is waiting stops waiting.
-- `end` and clean-up fail a test that has taken more than 120 s.
+- `end`, each wait and clean-up fail a test that has taken more than 120 s.
 - Clean-up fails the test if a Kill has not returned after 10 s, and names the line where it hangs.
 
 Other calls into the solution that never return are noticed by the code that runs the trial
@@ -59,7 +59,9 @@ class Trial(BaseTrial):
 
         `virtual` says whether the trial runs in virtual time. BaseTrial describes the other arguments.
         """
-        return cls(makers, seed, out, observer, host)
+        trial = cls(makers, seed, out, observer, host)
+        trial._in_virtual_time = virtual
+        return trial
 
     def make_config(self, n: int, *, unreliable: bool = False) -> Config:
         """Return a cluster of n connected servers."""

@@ -108,6 +108,7 @@ class BaseTrial:
         self.observer = observer
         self.complete_observer = complete(observer)  # the same with all methods, which the harness calls
         self._host = host
+        self._in_virtual_time = False
         self.figures: Figures | None = None  # set by `end`, or by clean-up if the test did not reach `end`
         self.events: list[Step] = []  # the log: each method that the test called, with its time
         self.leaked: list[threading.Thread] = []  # threads that could not be ended

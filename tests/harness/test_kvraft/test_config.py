@@ -168,6 +168,17 @@ def test_wait_for_a_hanging_operation_fails(cfg, client, caller):
     over.set()
 
 
+def test_operation_in_a_partition_ends_at_the_tests_time_limit(cfg, client):
+    over = threading.Event()
+    client.clerk.Put = lambda key, value: over.wait(5)
+    cfg.end()  # of the test's first part
+    cfg.partition([0], [1, 2])
+    cfg.seconds = lambda: 121
+    with raises("test took longer than 120 seconds"):
+        client.Put("a", "1")
+    over.set()
+
+
 def test_wait_for_gives_a_thread_its_time_and_raises_its_failure(cfg):
     thread = threading.Timer(0.05, cfg.fail, ["wrong"])
     thread.start()

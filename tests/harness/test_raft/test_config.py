@@ -243,6 +243,17 @@ def test_lab_test_fails_after_120_seconds(cluster: Cluster) -> None:
         pass
 
 
+def test_wait_ends_at_the_time_limit(cluster: Cluster) -> None:
+    cfg = cluster.make(1)
+    del cfg.sleep
+    cfg.end()
+    cfg._t0 -= TIME_LIMIT + 1
+    cfg.sleep(0)  # the test has passed
+    cfg.begin("second part")
+    with raises("test took longer than 120 seconds"):
+        cfg.wait(1, 1, -1)
+
+
 def test_pytests_time_limit_leaves_the_labs_own_limit_in_effect() -> None:
     settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())
     assert settings["tool"]["pytest"]["ini_options"]["timeout"] > TIME_LIMIT + KILL_PATIENCE + LEAK_LIMIT
