@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import gc
+import inspect
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Generic, Protocol, Self, TypeVar
 
 import raft.config
@@ -107,6 +108,8 @@ class ClerkConfig(Cluster):
         self.clients = 0  # how many work at the same time, for SLOW_ENDS
         self._next_burst = 0.0  # s since the test began
         self._main = threading.current_thread()
+        self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
+        self._stopping_clients: Sequence[Worker] = ()  # each wait checks their progress, too
         self._clerks: list[Any] = []
         self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
 
@@ -143,13 +146,27 @@ class ClerkConfig(Cluster):
 
     def wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
         """Wait until a thread that uses the client has ended. Fail the test if an operation of the client hangs."""
-        self._wait_for_client(thread, client)
-
-    def _wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
         with self._checks.step(f"wait for {thread.name}"):
             while thread.is_alive():
                 self.wait_for(thread, 0.05)
-                client.check_progress()
+                for worker in self._stopping_clients:
+                    worker.check_progress()
+                if client not in self._stopping_clients:
+                    client.check_progress()
+
+    def _call_wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
+        """Call `wait_for_client`, unless a subclass uses this name for a purpose of its own.
+
+        Lab 3's Config is older than the name. So a subclass may have other parameters there, or call `join` from there.
+        """
+        if thread in self._awaited or not _accepts(self.wait_for_client, thread, client):
+            ClerkConfig.wait_for_client(self, thread, client)
+            return
+        self._awaited.add(thread)
+        try:
+            self.wait_for_client(thread, client)
+        finally:
+            self._awaited.discard(thread)
 
     def wait_for(self, thread: threading.Thread, seconds: float) -> None:
         """Wait up to `seconds` until a thread has ended. Raise a background failure, and check the time limit."""
@@ -198,6 +215,15 @@ class ClerkConfig(Cluster):
             check.result = "linearizable"
 
 
+def _accepts(function: Any, *args: Any) -> bool:
+    """Return whether an object can be called with these arguments."""
+    try:
+        inspect.signature(function).bind(*args)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
 class ClerkUser(Generic[OperationType]):
     """Calls the methods of a clerk for a test, and knows which operation has not returned."""
 
@@ -222,7 +248,7 @@ class ClerkUser(Generic[OperationType]):
         results: list[Any] = []
         with self.cfg._checks.step(name):
             thread = self.cfg.spawn(f"client {self.number}", lambda: results.append(function()))
-            self.cfg._wait_for_client(thread, self)
+            self.cfg._call_wait_for_client(thread, self)
             self.cfg.check()
         return results[0]
 

@@ -4,6 +4,7 @@
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS, ClerkCall
 from kvraft._harness.history import Judgement, Operation, describe, judge
 from kvraft._harness.observed_raft import RaftMaker
+from kvraft._harness.workers import Workers
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.persister import Persister
 from labrpc.harness.stacks.leaks import threads_using

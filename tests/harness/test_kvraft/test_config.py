@@ -3,6 +3,7 @@
 import functools
 import itertools
 import threading
+from unittest.mock import Mock
 
 import pytest
 
@@ -105,12 +106,29 @@ def test_history_that_cannot_be_decided_fails(cfg, monkeypatch):
 
 
 def test_history_of_a_hunts_clients_is_checked(cfg, monkeypatch):
-    monkeypatch.setattr(cfg, "_use_random_key", lambda client, counts: cfg.sleep(0.001))
+    monkeypatch.setattr(cfg, "use_random_keys", lambda client, counts, done: done.wait())
     monkeypatch.setattr(Clerk, "Get", lambda clerk, key: "never written")
     cfg.start_clients(2)
     with raises("history is not linearizable"):
         cfg.finish_clients()
-    assert cfg._workers.done.is_set()
+
+
+@pytest.mark.parametrize(("method", "calls"), [("use_random_keys", 2), ("join", 2), ("wait_for_client", 4)])
+def test_hunts_clients_call_an_override(cfg, method, calls):
+    cfg.use_random_keys = lambda client, counts, done: None
+    override = Mock(wraps=getattr(cfg, method))
+    setattr(cfg, method, override)
+    cfg.start_clients(2)
+    cfg.finish_clients()
+    assert override.call_count == calls
+
+
+def test_own_wait_for_client_may_call_join_or_have_other_parameters(cfg, client):
+    cfg.wait_for_client = cfg.join
+    client.Put("a", "1")
+    cfg.wait_for_client = lambda number: None
+    client.Put("a", "2")
+    assert cfg.operations == 2
 
 
 @pytest.mark.parametrize(("called", "healed"), [(5, 1), (1, 5)])

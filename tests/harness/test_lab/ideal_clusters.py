@@ -8,7 +8,6 @@ import random
 from collections import defaultdict
 from types import SimpleNamespace
 
-import kvraft.config
 from labrpc.harness import LabFailure
 from shardctrler.api import Config
 from shardctrler.common import JoinArgs, LeaveArgs, MoveArgs
@@ -103,8 +102,6 @@ class Rafts(Cluster):
 
 
 class Service(Cluster):
-    _use_random_key = kvraft.config.Config._use_random_key
-
     def __init__(self, run, n):
         super().__init__(run, n)
         self.values, self.configs = defaultdict(str), [Config()]

@@ -11,15 +11,7 @@ from random import Random
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step
 from labrun.labs.lab2.hunt import patterns
-from labrun.labs.lab2.hunt.phrases import (
-    NEW_LEADER,
-    NO_ELECTION,
-    applied,
-    beats,
-    fill,
-    lose_held,
-    maybe,
-    replies)
+from labrun.labs.lab2.hunt.phrases import NEW_LEADER, NO_ELECTION, applied, beats, fill, lose_held, maybe, replies
 
 LONG_LOG = (260, 300)  # entries: more than a batch of 256
 NEVER = 1000  # an interval between snapshots that no scenario reaches
