@@ -85,7 +85,12 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     if covered and (last.previous or 0) <= covered and not any(trial.calls_of("install")):
         said += f". That leader has a snapshot up to index {covered}, and no server ever sent InstallSnapshot"
         return unsent(trial, "install", said, facts)
-    if last.previous == 0:
+    snapshots = trial.servers[last.sent.to].snapshots
+    follower_covers = max((e.index for e in snapshots if e.time < last.sent.time), default=0)
+    if last.previous is not None and last.previous < follower_covers and trial.counts_from_one():
+        said += f". That follower has a snapshot up to index {follower_covers}"
+        question = "does the handler skip the entries that its snapshot covers, or tell the leader to go on after them?"
+    elif last.previous == 0:
         question = "does the handler accept a request that begins before the first entry, and set Success?"
     elif len({call.previous for call in refused}) >= MANY_REFUSALS:
         question = "does a refusal say how far the leader must go back, and does it go so far (the end of section 5.3)?"
