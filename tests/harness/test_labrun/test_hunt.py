@@ -305,7 +305,7 @@ def test_correct_raft_passes_generated_scenarios(part: str) -> None:
 def test_correct_raft_in_any_style_passes_every_pattern(raft: Path) -> None:
     part = {"joins_its_rounds": "2A", "group_commit": "2C"}.get(raft.stem, "2D")  # the last one that it implements
     solution = target(part, raft)
-    for seed, pattern in enumerate([*plan(part).patterns, *plan(part).boundaries]):
+    for seed, pattern in enumerate([*plan(part).patterns, *plan(part).boundaries, *plan(part).ungraded]):
         outcome = execute(solution, plan(part).from_pattern(Random(seed), pattern), seed)
         assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
 

@@ -53,7 +53,8 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
 def measure(target: Target, situations: re.Pattern[str], tries: int, seed: int) -> Reach:
     """Run the patterns of the target's part that have such situations."""
     reach, plan = Reach(), target.plan
-    patterns = {p.situation: p for p in (*plan.patterns, *plan.boundaries) if situations.search(p.situation)}
+    all_patterns = (*plan.patterns, *plan.boundaries, *plan.ungraded)
+    patterns = {p.situation: p for p in all_patterns if situations.search(p.situation)}
     for number, (situation, pattern) in enumerate(patterns.items()):
         if not target.possible([pattern]):
             reach.ruled_out.append(situation)

@@ -107,7 +107,7 @@ def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
 @pytest.mark.parametrize("changes", [SLOW_ELECTIONS, FAST_HEARTBEATS | OTHER_NAMES], ids=["slow", "fast, renamed"])
 def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, changes: dict[str, str]) -> None:
     target = target_with(tmp_path, changes)
-    for pattern in [*PLANS["2D"].patterns, *PLANS["2D"].boundaries]:
+    for pattern in [*PLANS["2D"].patterns, *PLANS["2D"].boundaries, *PLANS["2D"].ungraded]:
         for outcome in runs_of(target, pattern, 12):
             assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
             if pattern.has_reached(outcome):
