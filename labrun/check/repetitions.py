@@ -147,7 +147,7 @@ class Repetitions:
             return
         levels = {finding.level for finding in findings}
         repetition.has_warned |= "warning" in levels
-        if not record.passed or outcome.listed_rules or levels - {"warning"}:
+        if not record.passed or outcome.failures or outcome.listed_rules or levels - {"warning"}:
             repetition.state = "back"
         if repetition.state != "open" or outcome.scenario:
             return

@@ -190,7 +190,7 @@ class Screen:
             hunts = self.runner.results.tally(HUNT)
             failed = [f.record.test for f in self.mistakes if (f.check, f.level) == (HUNT.name, "failure")]
             if policy.hunt_cost and not all(hunts.count(test).failed for test in failed):
-                yield "a saved scenario still fails, which may cost points in the grader's hunt"
+                yield "the estimate leaves out a failing scenario, whose mistake may cost points in the grader's hunt"
             elif self.is_wrong and not any(e.has_lost for e in every):
                 yield "the mistakes below have cost no points so far: the grader forgives such trials"
 

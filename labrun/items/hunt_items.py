@@ -158,7 +158,11 @@ class UserHunt(HuntRunner):
 
 
 class CheckHunt(HuntRunner):
-    """A job of --check. It repeats the scenarios of its task, or else searches until its time is over."""
+    """A job of --check. It repeats the scenarios of its task, or else searches until its time is over.
+
+    It reports failures one by one. Its own outcome serves the estimate of points, and so leaves out the scenarios that
+    a grader's hunt does not have.
+    """
 
     final_window = None  # it has reported its failures already
 
@@ -168,6 +172,7 @@ class CheckHunt(HuntRunner):
         self._has_kept_failure = True  # it keeps each failure that it inspects
         self._listed = set(self.settings.listed_rules)
         self._broken_listed: set[str] = set()
+        self._graded_failure: Found | None = None  # the first one
         self.target.listed_rules.update(self._listed)
 
     def search(self) -> Found | None:
@@ -180,11 +185,15 @@ class CheckHunt(HuntRunner):
                 self.try_saved(saved)
         if not self._worker.scenarios:
             self.hunt.run_to_the_limit()
+        self.hunt.found = self._graded_failure
         return self.hunt.found
 
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         super().inspect_scenario(outcome, number)
-        self._broken_listed.update(outcome.listed_rules)
+        if self.target.plan.is_graded(outcome.scenario):
+            self._broken_listed.update(outcome.listed_rules)
+            if outcome.kind and not self._graded_failure:
+                self._graded_failure = Found(outcome, number, outcome, self.hunt.cpu)
         if outcome.kind is None:
             self.hunt.failures += bool(outcome.listed_rules)
             return

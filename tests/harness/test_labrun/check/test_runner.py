@@ -545,7 +545,7 @@ def test_saved_scenario_that_fails_again_is_not_called_forgiven(store: KnownFail
     second = Machine(results=reloaded(first.results, "another"), policy=replace(POLICY, hunt_cost=0.2), store=store)
     second.scenarios = lambda job: [{"cause": "lab"}] * bool(job.repeats)
     text = text_of(second.check())
-    assert ("a saved scenario still fails" in text, "forgives" in text) == (True, False)
+    assert ("leaves out a failing scenario" in text, "forgives" in text) == (True, False)
 
 
 def test_finding_that_costs_no_points_says_so() -> None:
