@@ -34,6 +34,7 @@ class Job:
     is_retry: bool = False  # of trials whose process has ended too early
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
     recorded: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # the symptoms that need no recording
+    settings: tuple[str, ...] = ()  # as in KnownFailure
     listed_rules: frozenset[str] = frozenset()  # that end no trial
 
     @property
@@ -61,7 +62,7 @@ class Job:
             words = [*self.way, f"--trials={max(Counter(test for test, _ in self.trials).values())}"]
             if self.part.has_rules:
                 words.append("--paper")
-        return [*words, f"--seed={self.first_seed}"]
+        return [*words, *self.settings, f"--seed={self.first_seed}"]
 
 
 class EarlyEnd(NamedTuple):
@@ -74,7 +75,8 @@ class EarlyEnd(NamedTuple):
 class RunningJob:
     """A job in a worker.
 
-    `arguments` are pytest's other ones, `addresses` has each test's address by name, and `settings` are as in Task.
+    `arguments` are pytest's other ones, `addresses` has each test's address by name, and `project` has the options
+    for the ini file that printed commands need.
     """
 
     def __init__(
@@ -83,7 +85,7 @@ class RunningJob:
         workers: Workers,
         arguments: Sequence[str],
         addresses: Mapping[str, str],
-        settings: Sequence[str] = (),
+        project: Sequence[str] = (),
     ) -> None:
         self.job = job
         self.waiting = list(job.trials)  # those without an outcome
@@ -95,7 +97,7 @@ class RunningJob:
         self._folder.mkdir()
         Task(
             list(self._trials),
-            settings=list(settings),
+            settings=[*project, *job.settings],
             hunts_one_round=job.is_first_hunt,
             recorded=dict(job.recorded),
             listed_rules=job.listed_rules,

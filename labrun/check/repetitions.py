@@ -135,7 +135,7 @@ class Repetitions:
     def remember(self, job: Job, outcome: Outcome) -> None:
         """Store a trial or a scenario that has a finding."""
         record, scenario = outcome.record, outcome.scenario
-        failure = KnownFailure(self.solutions[record.test], self._address(record.test), job.way, scenario)
+        failure = KnownFailure(self.solutions[record.test], self._address(record.test), job.way, scenario, job.settings)
         if record.cause != "import":  # any trial shows that
             self.store.add(failure, scenario.seed if scenario else record.trial, record.message)
 

@@ -42,6 +42,7 @@ class Runner:
     store: KnownFailures
     solutions: Mapping[str, str]  # see Repetitions
     uses_all_time: bool = True  # unless a trial fails
+    settings: tuple[str, ...] = ()  # of the check's own trials, as in KnownFailure
     starts_afresh: bool = False  # without repeating the known failures
 
     errors: list[str] = field(default_factory=list, init=False)  # of jobs that could not run
@@ -98,7 +99,8 @@ class Runner:
 
     def _start(self, job: Job | None) -> bool:
         if job:
-            job = replace(job, listed_rules=self.results.listed_rules(job.part))
+            settings = job.repeats.settings if job.repeats else self.settings
+            job = replace(job, settings=settings, listed_rules=self.results.listed_rules(job.part))
             running = self.start(job)
             self._running.append(running)
             self.planner.busy[job] = running.waiting
@@ -150,7 +152,7 @@ class Runner:
         results, record = self.results, outcome.record
         known = len(results.findings)
         findings = results.add_findings(job.part, job.check, outcome)
-        if _counts_in_table(job, outcome):
+        if job.settings == self.settings and _counts_in_table(job, outcome):
             results.count(job.part, job.check, outcome)
         is_new_mistake = any(new in results.mistakes(self.parts) for new in results.findings[known:])
         if is_new_mistake:
@@ -173,6 +175,8 @@ class Runner:
         if crash:
             self._add(job, crash)
         else:
+            if job.repeats and job.settings:
+                description += "\nIt repeats an earlier failure with that run's options; --cache-clear forgets it."
             self.errors.append(f"{job.part.title}, {job.check.name}: {description}")
             self.planner.impossible.update((job.check.name, test) for test, _ in running.waiting)
         return []

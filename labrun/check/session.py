@@ -30,7 +30,7 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.chosen_solutions import own_lab
 from labrun.command_line.collection import is_named, names_in_part
 from labrun.command_line.options import MAX_CHECK, get_option
-from labrun.command_line.pytest_settings import setting_words
+from labrun.command_line.pytest_settings import project_words, setting_words, settings_in
 from labrun.command_line.seeds import known_failures
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
@@ -131,6 +131,7 @@ class CheckSession:
             store,
             self._solution_names(items, parts),
             uses_all_time=s.check != math.inf,
+            settings=s.of_pytest,
             starts_afresh=starts_afresh,
         )
         next_part = self._part_after(parts, items)
@@ -189,14 +190,14 @@ class CheckSession:
         arguments = [*self._paths, "-q", "--tb=short", f"--rootdir={config.rootpath}", *_words("-c", config.inipath)]
         if job.check != HUNT:  # the job collects the same files, and then selects its trials
             arguments += [*_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
-        solutions, settings = s.solutions.words(), setting_words(config)
+        solutions = s.solutions.words()
         arguments += [f"{name}={value}" for name, value in zip(solutions[::2], solutions[1::2], strict=True)]
-        arguments += settings
+        arguments += settings_in(config, config.getini("addopts"))  # its other options could choose a way to run
         for setting in [*(config.option.override_ini or ()), "addopts="]:
             arguments += ["-o", setting]
         if not hasattr(config, "cache"):
             arguments += ["-p", "no:cacheprovider"]
-        return RunningJob(job, self._workers, arguments, self._addresses, settings)
+        return RunningJob(job, self._workers, arguments, self._addresses, project_words(config))
 
     # --- output ---
 

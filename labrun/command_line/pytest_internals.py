@@ -18,10 +18,15 @@ from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 # --- options -------------------------------------------------------------------------------------------------------
 
 
-def option_names(parser: pytest.Parser) -> set[str]:
-    """The options that have been added so far, such as "--seed"."""
-    groups = [parser._anonymous, *parser._groups]
-    return {name for group in groups for option in group.options for name in option.names()}
+def option_names(parser: pytest.Parser) -> dict[str, bool]:
+    """The options that have been added so far, such as "--seed", and whether each needs a value."""
+    names: dict[str, bool] = {}
+    for group in (parser._anonymous, *parser._groups):
+        for option in group.options:
+            attributes = option.attrs()  # of argparse's action, or in older versions the arguments that make it
+            stores_value = attributes.get("action", "store") in ("store", "append")
+            names |= dict.fromkeys(option.names(), stores_value and attributes.get("nargs") not in (0, "?", "*"))
+    return names
 
 
 def first_group(parser: pytest.Parser, name: str, title: str) -> pytest.OptionGroup:

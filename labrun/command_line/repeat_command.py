@@ -31,8 +31,6 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
         words += ["--paper"]  # which students' handouts of all releases know
     if settings.hunt or settings.paper:  # otherwise the option changes no outcome
         words += words_of(config, "--extended-rules")
-    if config.getoption("runxfail", False):
-        words.append("--runxfail")
     words += timeout_words(config, is_virtual=settings.sim)
     if trial.is_scenario and trial.trial:  # its marker has the first seed, so --seed cannot choose a later trial
         return shell.join([*words, "--trials", str(trial.trial + 1)])

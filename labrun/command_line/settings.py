@@ -31,7 +31,7 @@ from labrun.command_line.options import (
     parse_count,
     parse_fields,
 )
-from labrun.command_line.pytest_settings import setting_words
+from labrun.command_line.pytest_settings import given_settings, setting_words
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import has_references
 from labrun.record import Mode
@@ -73,6 +73,7 @@ class Settings:
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
     is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
+    of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
     listed_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that its list has already
 
     @property
@@ -107,7 +108,6 @@ class Settings:
             f"--race-share={self.race_share}": is_race and self.race_share != RACE_SHARE,
             "--isolate": self.isolate,
             "--inspect": self.inspect and not self.hunt,  # it inspects all scenarios
-            "--sim-check": self.sim_check,
             f"--schedule={self.schedule}": self.sim and self.schedule != "random",
             f"--extended-rules={self.extended_rules}": self.hunt and self.is_graded,
         }
@@ -250,6 +250,7 @@ def _read(config: pytest.Config) -> Settings:
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),
         repeatable=[*solutions.words(), *setting_words(config)],
+        of_pytest=given_settings(config),
         check=check,
     )
 

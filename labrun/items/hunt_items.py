@@ -131,7 +131,7 @@ class UserHunt(HuntRunner):
             return False
         self.print_line("  only the scenario that --check has listed runs; for a search, remove --seed")
         if outcome.listed_rules:
-            self.print_line(f"  it also breaks rules that have their own entries: {', '.join(outcome.listed_rules)}")
+            self.print_line(f"  as in the check, it goes on past these broken rules: {', '.join(outcome.listed_rules)}")
         hunt.amount = Amount(scenarios=0)
         hunt.run()
         return True
@@ -154,7 +154,8 @@ class UserHunt(HuntRunner):
             self._remember(to_saved(outcome, self.hunt.seed, 0))
 
     def _remember(self, saved: SavedScenario) -> None:
-        self._store.add(KnownFailure(self._solution, self.node.test, self.settings.way, saved), saved.seed)
+        failure = KnownFailure(self._solution, self.node.test, self.settings.way, saved, self.settings.of_pytest)
+        self._store.add(failure, saved.seed)
 
 
 class CheckHunt(HuntRunner):

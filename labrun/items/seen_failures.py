@@ -20,6 +20,8 @@ def remember_trial(store: KnownFailures, settings: Settings, root: Path, trial: 
         return
     if settings.hunt or record.cause == "import":  # a hunt stores its scenarios, and any trial shows an import's error
         return
+    if record.cause == "repeat":  # a solution need not be deterministic
+        return
     try:
         solutions = settings.solutions.of(lab_of_test(root / trial.file, trial.function, [trial.part]))
     except (SolutionError, OSError):  # the solution or the test no longer exists
@@ -28,5 +30,6 @@ def remember_trial(store: KnownFailures, settings: Settings, root: Path, trial: 
     if trial.is_scenario:
         seed = trial.trial
         settings = replace(settings, sim=True, isolate=False)
-    failure = KnownFailure(name_solution(solutions.main_files, root), trial.address, settings.way)
+    solution = name_solution(solutions.main_files, root)
+    failure = KnownFailure(solution, trial.address, settings.way, settings=settings.of_pytest)
     store.add(failure, seed, record.message)

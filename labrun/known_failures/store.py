@@ -79,6 +79,7 @@ class KnownFailure:
     test: str  # its address, or the name of a hunt. Earlier releases may have stored a test's name
     way: tuple[str, ...]  # the lab's options, such as ("--race",); none for real threads or for a plain hunt
     scenario: SavedScenario | None = None
+    settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
     sightings: tuple[Sighting, ...] = ()  # the oldest first
 
     @property

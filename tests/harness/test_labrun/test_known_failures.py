@@ -39,3 +39,9 @@ def test_solution_keeps_its_name_when_the_project_moves():
     here, there = Path("here"), Path("there")
     assert name_solution([here / "a.py"], here) == name_solution([there / "a.py"], there)
     assert name_solution([here / "a.py"], here) != name_solution([here / "b.py"], here)
+
+
+def test_solution_that_is_not_deterministic_has_no_known_failure(lab):
+    source = "def test_differs(make_config):\n    make_config(1).fail('not deterministic', cause='repeat')\n"
+    lab.run_quick("--sim", source=source).assert_outcomes(failed=1)
+    assert not list(Path(".pytest_cache/d/lab-failures").glob("*.json"))

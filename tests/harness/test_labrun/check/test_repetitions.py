@@ -75,7 +75,7 @@ def trial_of(test):
 def settings_of(file, **options):
     solutions = SimpleNamespace(of=lambda lab: SimpleNamespace(main_files=[ROOT / file]))
     nothing = Settings(**{field.name: None for field in fields(Settings)})
-    return replace(nothing, solutions=solutions, **{"schedule": "random"} | options)
+    return replace(nothing, solutions=solutions, of_pytest=(), **{"schedule": "random"} | options)
 
 
 class Student(RuleBasedStateMachine):

@@ -64,17 +64,22 @@ def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
 @pytest.fixture
 def unlucky(request):
     option = request.config.getoption
-    if (option("seed"), option("schedule"), option("race")) != (7, "pct", True):
+    if (option("seed"), option("schedule"), option("race"), option("servers")) != (7, "pct", True, "1"):
         pytest.skip("so that the check ends soon")
 
 def TestRare2A(make_config, unlucky):
-    make_config(1).fail("only in this way")
+    make_config(1).end()
+    import warnings
+    warnings.warn("only in this way")
 """
-    lab.run_quick("--race", "--schedule=pct", "--seed=7", source=source).assert_outcomes(failed=1)
+    Path("test_rare.py").write_text(source)
+    Path("pytest.ini").write_text("[pytest]\naddopts = -W error::UserWarning\n")
+    Path("conftest.py").write_text("def pytest_addoption(parser):\n    parser.addoption('--servers')\n")
+    lab.run_as_given("--race", "--schedule=pct", "--servers", "1", "--seed=7").assert_outcomes(failed=1)
     lab.run_as_given("--sim").assert_outcomes(skipped=1)
     result = lab.run_as_given("--check=900", "-n1", "--junitxml=out.xml")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
-    result.stdout.fnmatch_lines(["only in this way*", "pytest * --race --paper --schedule pct --seed 7"])
+    result.stdout.fnmatch_lines(["*only in this way*", "pytest * --servers=1 --race --paper --schedule pct --seed 7"])
     assert "only in this way" in ElementTree.parse("out.xml").findtext(".//failure")
 
 
