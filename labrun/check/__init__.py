@@ -8,7 +8,7 @@ planner        chooses the next job: each check once on each test, and then furt
 jobs           a job is a session of pytest in a worker (labrun.worker)
 workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early
-results        adds up the records, and keeps the passes for the next check
+results        adds up the records, and keeps the counts for the next check
 findings       what a record shows, and the list that has each mistake once
 estimate       the points that a handout's policy gives for these results
 screen         the end of the output, and the exit status

@@ -1,6 +1,6 @@
 """The results of --check for one version of a solution.
 
-pytest's cache keeps the passes for the next check. It keeps no finding, because the cause may lie outside the solution
+pytest's cache keeps the counts for the next check. It keeps no finding, because the cause may lie outside the solution
 and be gone by then. The next check repeats the finding's trial instead (labrun.check.repetitions).
 """
 
@@ -16,7 +16,7 @@ import pytest
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
 from labrun.check.findings import Finding, Level, findings_of, one_for_each_mistake
 from labrun.hunt.rounds import Tries
-from labrun.tally import Tally
+from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
 
@@ -33,6 +33,7 @@ class Effort:
     duration: float = 0.0  # of the longest trial on its own clock, which may be virtual
     scenarios: int = 0  # of a hunt
     failures: int = 0  # among these
+    withdrawn: dict[int, Verdict] = field(default_factory=dict)  # by seed; see Results.withdraw_failures
 
 
 @dataclass
@@ -98,6 +99,9 @@ class Results:
             effort.scenarios += outcome.scenarios
             effort.failures += outcome.failures
             self._add_limits(part, outcome)
+            if not record.passed:
+                tally.verdicts[record.test] = effort.withdrawn | tally.verdicts[record.test]
+                effort.withdrawn = {}
 
     def _is_reported(self, part: Part, check: Check, outcome: Outcome) -> bool:
         """Whether this is the end of a hunt that has reported its scenarios one by one."""
@@ -165,14 +169,18 @@ class Results:
         has_same_names = all(self.addresses.get(test, address) == address for test, address in fresh.addresses.items())
         return self.version == fresh.version and has_same_names and _changed(self.data, fresh.data) <= self.outputs
 
-    def forget_failed_tests(self) -> None:
-        """Let each test start again in the checks in which it has failed."""
-        for check, efforts in self.efforts.items():
-            tally = self.tallies.get(check, Tally())
-            for test, effort in efforts.items():
-                if effort.failures or tally.count(test).failed:
-                    tally.verdicts.pop(test, None)
-                    efforts[test] = Effort(effort.next_seed)
+    def withdraw_failures(self, check: Check, test: str) -> None:
+        """Set aside the failures that earlier checks have counted. They count again if the test fails again."""
+        verdicts, effort = self.tally(check).verdicts.get(test, {}), self.effort(check, test)
+        failed = {seed: verdict for seed, verdict in verdicts.items() if verdict in FAILURES}
+        if check == HUNT and (failed or effort.failures):
+            verdicts.clear()
+            self.efforts[check.name][test] = Effort(effort.next_seed)
+        elif failed:
+            effort.seconds *= 1 - len(failed) / len(verdicts)
+            effort.withdrawn |= failed
+            for seed in failed:
+                del verdicts[seed]
 
 
 def _changed(before: dict[str, str], after: dict[str, str]) -> set[str]:
@@ -180,7 +188,7 @@ def _changed(before: dict[str, str], after: dict[str, str]) -> set[str]:
 
 
 def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
-    """Return the saved passes if they are of the same version. Otherwise return `fresh`."""
+    """Return the saved results if they are of the same version. Otherwise return `fresh`."""
     try:
         saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results, str_keys=True)
     except msgspec.ValidationError:  # there are none, or another release has saved them
@@ -189,7 +197,6 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
         return fresh
     saved.addresses |= fresh.addresses
     saved.data = fresh.data
-    saved.forget_failed_tests()
     return saved
 
 

@@ -52,6 +52,10 @@ class Runner:
     unjudged: list[Record] = field(default_factory=list, init=False)  # trials for which the machine was too busy
 
     def __post_init__(self) -> None:
+        for part in self.parts:
+            for check in self.checks:
+                for test in part.tests_of(check):
+                    self.results.withdraw_failures(check, test)
         self.planner = Planner(self.parts, self.checks, self.results, self.cores, self.graded, self.uses_all_time)
         self._running: list[RunningJob] = []
         self._end = 0.0
@@ -163,6 +167,8 @@ class Runner:
             self.repetitions.note(job, outcome, findings)
         if record.cause == "load":
             self.unjudged.append(record)
+            if record.excused and not job.repeats:
+                self.repetitions.remember(job, outcome)
         else:
             self.has_verdict = True
 

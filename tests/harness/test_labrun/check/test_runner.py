@@ -548,6 +548,17 @@ def test_saved_scenario_that_fails_again_is_not_called_forgiven(store: KnownFail
     assert ("leaves out a failing scenario" in text, "forgives" in text) == (True, False)
 
 
+@pytest.mark.parametrize("parts", [PARTS, PARTS[1:]], ids=["selected", "not selected"])
+def test_next_check_keeps_the_points_of_a_rare_failure(store: KnownFailures, parts: list[Part]) -> None:
+    policy = replace(POLICY, scoring=Scoring(20, rule="share"))
+    first = Machine(lambda *trial: {"cause": "lab"} if trial == ("tests", "TestY2A", 4) else {}, store=store)
+    first.check(300)
+    second = Machine(first.verdict, reloaded(first.results, "version"), parts=parts, store=store)
+    second.check(10)
+    before, after = (estimate(policy, machine.results, "2A", ["TestY2A"]).points for machine in (first, second))
+    assert 7 < before == after < 10
+
+
 def test_finding_that_costs_no_points_says_so() -> None:
     assert "cost no points" in text_of(Machine(fails("hunt", "TestHunt2A", cause="paper"), policy=POLICY).check())
 
