@@ -59,7 +59,7 @@ class Screen:
     @property
     def is_done(self) -> bool:
         runner = self.runner
-        if self.mistakes or self.obstacles or runner.interruptions.changed_file:
+        if self.mistakes or self.obstacles or runner.interruptions.has_happened:
             return False
         return not (self._has_trials_left or self._partial_parts)
 
@@ -285,7 +285,7 @@ class Screen:
             verdict = "Not done:" if self.is_wrong else "Nothing failed, but the list has"
             found = joined(_count_levels(mistakes))
             return [f"{verdict} {found}. After your changes, run:", shell.join([*again, "--check"])]
-        if self._has_trials_left:
+        if self._has_trials_left or self.runner.interruptions.has_happened:
             return ["Nothing failed so far. Next, run the remaining checks:", shell.join([*again, *self._next_check()])]
         if self.obstacles:
             command = [*again, "--sim", "-ra"]

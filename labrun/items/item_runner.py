@@ -379,6 +379,9 @@ class LabTestRunner(ItemRunner):
         self._is_in_test = True
         try:
             self.execution.run(self._lab_test(is_hidden=False))
+        except (pytest.skip.Exception, pytest.xfail.Exception):
+            if self._subtest_error is None:
+                raise
         finally:
             self._is_in_test = False
             time_limit.stop(self.item)  # the limit is meant for the trial, and not for its explanation

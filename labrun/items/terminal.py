@@ -149,7 +149,7 @@ class Terminal:
             self._selected.settle(report.nodeid)
         has_crashed = report.failed and report.when not in ("setup", "call", "teardown")  # a worker of xdist
         if has_crashed and report.nodeid in self._selected.by_nodeid:
-            add_substitute_record(self.config, report, self._selected.by_nodeid[report.nodeid])
+            self._complete_crash(report)
         record: Record | None = getattr(report, "lab", None)
         if record is None:
             if report.when == "teardown" and self.config.getoption("dist", "no") != "each":
@@ -163,6 +163,14 @@ class Terminal:
         yield
         if is_news:
             self._show_trial(report, record)
+
+    def _complete_crash(self, report: pytest.TestReport) -> None:
+        """Give a record to the report of a worker that has ended. Its test may have failed before that."""
+        add_substitute_record(self.config, report, self._selected.by_nodeid[report.nodeid])
+        for earlier in unexplained_reports(self.config):
+            if earlier.nodeid == report.nodeid and earlier.lab.cause != "load":
+                report.lab = earlier.lab  # type: ignore[attr-defined]
+                report.longrepr = f"{earlier.longrepr}\nafterwards, {report.longrepr}"
 
     def _count(self, report: pytest.TestReport, record: Record) -> None:
         """Keep a trial's record, and add it to the files of `--report`.

@@ -19,7 +19,7 @@ from labrun.items import RECORDED, RUNNER, WORKER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
 from labrun.known_failures.store import SavedScenario
-from labrun.record import Record, message_of, to_line
+from labrun.record import Record, to_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, UNEXPLAINED, Listing, Outcome, Skip, Task
 
@@ -157,6 +157,12 @@ class _Worker:
         elif self._ending and not self._has_report:
             self._write(msgspec.structs.replace(self._ending, warnings=tuple(self._warnings), recorded=self._recorded))
 
+    def _after_failed_teardown(self, key: Key, record: Record) -> Outcome | Skip:
+        reason = f"has an error in its teardown: {record.message}"
+        if self.is_of_check:
+            return Outcome(record.changed(test=key.test, message=f"the test {reason}"))
+        return Skip(key, reason)
+
     def _has_passed(self) -> bool:
         return isinstance(self._ending, Outcome) and self._ending.record.passed
 
@@ -171,9 +177,9 @@ class _Worker:
         report = yield
         key = self._keys[item]
         if report.when == "teardown":
-            vars(report).pop("lab", None)  # a fixture's error must not cost points
-            if report.failed and call.excinfo and self._has_passed():
-                self._ending = Skip(key, f"has an error in its teardown: {message_of(call.excinfo.value)}")
+            record = vars(report).pop("lab", None)  # in the grader's report, a fixture's error would cost points
+            if record and self._has_passed():
+                self._ending = self._after_failed_teardown(key, record)
         elif hasattr(report, "wasxfail"):
             self._ending = Skip(key, EXPECTS_FAILURE)
         elif report.passed and self._ending == Skip(key, EXPECTS_FAILURE):

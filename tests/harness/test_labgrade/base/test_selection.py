@@ -223,14 +223,20 @@ def test_pass_before_an_error_in_a_teardown_gives_no_points(lab: Lab) -> None:
 
 
 @pytest.mark.slow
+def test_check_fails_after_an_error_in_a_teardown_as_pytest_does(lab: Lab) -> None:
+    result = lab.run_quick("--check=900", "-n1", source=MARKED + BAD_TEARDOWN)
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    assert "the test has an error in its teardown: ValueError: no broom" in result.outlines
+
+
+@pytest.mark.slow
 def test_check_names_the_tests_without_a_verdict_and_is_not_done(lab: Lab) -> None:
-    result = lab.run_quick("--check=900", "-n1", source=MARKED + PLAIN + SKIPS_ITSELF + BAD_TEARDOWN)
+    result = lab.run_quick("--check=900", "-n1", source=MARKED + PLAIN + SKIPS_ITSELF)
     assert result.ret == pytest.ExitCode.INTERNAL_ERROR
     result.stdout.fnmatch_lines(
         [
             "2A * incomplete",
             "could not check test_lab: it is skipped: not today",
-            "could not check test_untidy: it has an error in its teardown: ValueError: no*",
             "could not check test_plain: it does not use the fixture make_config",
             "Nothing failed, but some tests were not checked*",
         ]

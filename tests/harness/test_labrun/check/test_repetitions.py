@@ -192,6 +192,7 @@ class Student(RuleBasedStateMachine):
         existing = {f"mistake {mistake.seed}" for mistake in self.mistakes}
         assert {finding.record.message for finding in screen.mistakes} <= existing
         assert existing or "failed)" not in text_of(screen)
+        assert not (screen.is_done and screen.status)
         assert screen.is_done == ("Done" in text_of(screen))
 
 

@@ -41,6 +41,11 @@ def test_failing_subtest(make_config, subtests):
             with subtests.test(servers=servers):
                 assert cfg.n == servers
 
+def test_skip_after_subtest(make_config, subtests):
+    with subtests.test():
+        assert False
+    pytest.skip()
+
 def test_after_subtest(make_config, subtests):
     with make_config(1) as cfg:
         with subtests.test():
@@ -60,6 +65,7 @@ def test_after_subtest(make_config, subtests):
         ("test_coroutine", "1 failed", ["failed"]),
         ("TestGenerator", "1 failed", ["failed"]),
         ("test_failing_subtest", "2 failed", ["failed"]),
+        ("test_skip_after_subtest", "2 failed", ["failed"]),
         ("test_after_subtest", "2 failed", ["failed"]),
     ],
 )
