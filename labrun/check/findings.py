@@ -34,7 +34,7 @@ class Finding:
     place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
     effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
     listed_rules: tuple[str, ...] = ()  # that its trial has broken, too
-    stands_alone: bool = False  # of a warning: whether its scenario had no harmful step
+    stands_alone: bool = False  # whether it is listed although it has followed another finding in some trial
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -64,7 +64,9 @@ def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]
     symptom = without_numbers(record.message)[:MAX_KIND]
     located = re.fullmatch(r"(.*) at (.*:\d+)", record.mistake)
     kind, place = located.groups() if located else (record.mistake or symptom, "")
-    yield finding(record, outcome.text or record.message, "failure", kind, place, trouble | {symptom})
+    is_past_listed_rule = record.cause == "paper" and bool(outcome.listed_rules)  # its entry says so
+    text = outcome.text or record.message
+    yield finding(record, text, "failure", kind, place, trouble | {symptom}, stands_alone=is_past_listed_rule)
 
 
 def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:

@@ -408,6 +408,15 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     assert "estimate: 0 of 90" in text
 
 
+def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
+    results = Results("version", 1)
+    both = record_of("TestY2A", **TWO_VOTES | {"broken_rules": ("two votes", "older term")})
+    second = record_of("TestY2A", cause="paper", broken_rules=("older term",), mistake="older term at my.py:9")
+    for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
+        results.add_findings(PARTS[0], TESTS, outcome)
+    assert [finding.kind for finding in results.mistakes(PARTS)] == ["two votes", "older term"]
+
+
 def test_warning_never_hides_a_failure() -> None:
     scenarios = [{"findings": (replace(WAIT, kind="two votes"),)}, TWO_VOTES]
     assert ("2A", "failure", "my.py:5") in listed({"2A": scenarios})
