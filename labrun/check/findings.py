@@ -102,7 +102,7 @@ def _rank(finding: Finding) -> tuple[bool, ...]:
     return (
         finding.level == "warning",
         not record.code,
+        bool(finding.listed_rules),
         not finding.stands_alone,
         only_refers,
-        bool(finding.listed_rules),
     )
