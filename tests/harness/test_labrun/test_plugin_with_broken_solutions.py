@@ -38,7 +38,7 @@ def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
             "*tests/test_2a.py:*: in Test*",
             "    *cfg.checkOneLeader()",
             "E*LabFailure: expected one leader, got none: connected servers said (term, leader) {0: (0, False), *} at * s",
-            "pytest -m 2A -k Test*2A --raft raft.skeleton --sim --seed *",
+            "pytest -m 2A -k Test*2A --raft raft.skeleton -c * --sim --seed *",
         ]
     )
     assert "config.py:" not in result.stdout.str()  # the harness's own frames are hidden

@@ -100,7 +100,7 @@ def test_killed_worker_fails_its_trial(lab: Lab) -> None:
             r"TestInitialElection2A +2 +2 ",
             r"TestInitialElection2A: the process ended while the test ran",
             r"    2 of 2 trials; seeds 1, 2",
-            r"    repeat with: pytest -m 2A -k TestInitialElection2A --raft raft.py --sim --seed 1",
+            r"    repeat with: pytest -m 2A -k TestInitialElection2A --raft raft.py -c .* --sim --seed 1",
         ]
     )
 

@@ -76,9 +76,10 @@ def test_loop_that_polls_too_often_is_named_with_the_gain_of_a_longer_sleep(
 @pytest.mark.slow_except("--sim-1")
 @pytest.mark.parametrize(("option", "runs"), [("--sim", 1), ("--inspect", 2)])
 def test_trial_that_passes_is_repeated_only_for_an_inspection(lab: Lab, option: str, runs: int) -> None:
-    lab.solution(changed(INHERITED, methods="    import os\n    os.mkdir(f'run{len(os.listdir())}')"), "mine.py")
-    lab.run(*ELECTION, "--raft=mine.py", option).assert_outcomes(passed=1)
-    assert len(list(Path().glob("run[0-9]*"))) == runs
+    lab.solution(changed(INHERITED, methods="    import os\n    os.write(1, b'<loaded>')"), "mine.py")
+    result = lab.run(*ELECTION, "--raft=mine.py", "-s", option)
+    result.assert_outcomes(passed=1)
+    assert result.stdout.str().count("<loaded>") == runs
 
 
 def test_trial_that_cannot_be_repeated_says_that_it_was_not_inspected() -> None:

@@ -73,7 +73,7 @@ def test_repeat_command_contains_sim_option(lab: Lab) -> None:
             "*tests/test_2a.py:*: in TestReElection2A",
             "    leader1 = cfg.checkOneLeader()",
             "E *LabFailure: expected one leader, got none: *",
-            "pytest -m 2A -k TestReElection2A --raft raft.skeleton --sim --seed 5",
+            "pytest -m 2A -k TestReElection2A --raft raft.skeleton -c * --sim --seed 5",
         ]
     )
 

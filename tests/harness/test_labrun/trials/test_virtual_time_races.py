@@ -303,7 +303,7 @@ def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
             r"-+ data races -+",
             r"DATA RACE on Raft\.\w+ of server \d",
             r"-+ repeat with -+",
-            r"pytest -m 2A -k TestInitialElection2A --raft raft.py --race --seed 5",
+            r"pytest -m 2A -k TestInitialElection2A --raft raft.py -c .* --race --seed 5",
         ],
         consecutive=False,
     )
@@ -363,7 +363,7 @@ def test_same_race_in_several_trials_is_grouped(lab: Lab) -> None:
         [
             r"TestInitialElection2A: data race on Raft.currentTerm: .*Raft.GetState, line \d+.*",
             r"    \d of 6 trials; seeds [\d, ]+",
-            r"    repeat with: pytest -m 2A -k TestInitialElection2A --raft raft.py --race --seed \d",
+            r"    repeat with: pytest -m 2A -k TestInitialElection2A --raft raft.py -c .* --race --seed \d",
         ]
     )
 
@@ -383,7 +383,7 @@ def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
     command = ["-m", "2A", "-k", "Initial", "--raft", "raft.py", "--race", "--race-share", "0.5", "--schedule", "pct"]
     result = lab.run(*command, "--seed", "3")
     result.stdout.fnmatch_lines(
-        ["pytest -m 2A -k TestInitialElection2A --raft raft.py --race --race-share 0.5 --schedule pct --seed 3"]
+        ["pytest -m 2A -k TestInitialElection2A --raft raft.py -c * --race --race-share 0.5 --schedule pct --seed 3"]
     )
     reports = [
         lab.run(*command, "--seed", "3").stdout.str().split("data races")[1].split("repeat with")[0] for _ in "12"
