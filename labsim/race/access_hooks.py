@@ -15,7 +15,7 @@ from random import Random
 from types import FrameType, FunctionType, MethodWrapperType, WrapperDescriptorType
 from typing import Any, Protocol
 
-from labsim.race.access_history import Variable
+from labsim.race.access_history import ThreadState, Variable
 from labsim.race.attributes import attribute
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
 from labsim.scheduler.core import Scheduler
@@ -35,6 +35,7 @@ class Recorder(Protocol):
     variables: SharedVariables
 
     def record(self, variables: Iterable[Variable], is_write: bool, frame: FrameType | None = None) -> None: ...
+    def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None: ...
     def read_everything(self, obj: object) -> None: ...
 
 
@@ -46,6 +47,7 @@ class AccessHooks:
 
     def __init__(self, detector: Recorder, scheduler: Scheduler, random: Random, share: float) -> None:
         self._record = detector.record
+        self._record_read = detector.record_read
         self._read_everything = detector.read_everything
         self._variables = detector.variables
         self._scheduler = scheduler
@@ -63,7 +65,7 @@ class AccessHooks:
             self._scheduler.preempt("access")
         variable = self._variables.attribute(obj, name, False)
         if variable is not None and variable.last_epoch is not self._scheduler.current.actor.epoch:
-            self._record((variable,), False, sys._getframe(1))
+            self._record_read(variable, self._scheduler.current.actor, sys._getframe(1))
         return obj
 
     def write(self, obj: Any, name: str) -> Any:

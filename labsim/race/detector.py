@@ -160,7 +160,7 @@ class Detector:
                 self._report(variable, other, access)
 
     def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None:
-        """Record a read by `thread`, which must be the current thread. A released name; the hooks call `record`."""
+        """Record that `thread`, which must be the current thread, reads an attribute."""
         self.record((variable,), False, frame)
 
     def read_everything(self, obj: object) -> None:
