@@ -10,9 +10,10 @@ from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
+from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, name_in_check
@@ -79,7 +80,7 @@ def settings_of(file, **options):
 
 
 class Student(RuleBasedStateMachine):
-    def __init__(self):
+    def __init__(self, first_place):
         super().__init__()
         self.folder = tempfile.TemporaryDirectory()
         self.store = KnownFailures(Path(self.folder.name))
@@ -88,17 +89,28 @@ class Student(RuleBasedStateMachine):
         self.scenarios = set()  # the hunts whose scenario is saved as a test
         self.version = 0
         self.seeds = iter(range(10**6, 10**7, 1000))
+        self.check_to_the_end()  # from now on, only the store can keep a short check from saying "Done"
+        self.plant_and_see(first_place, 100.0, is_edit=False)
 
     def teardown(self):
-        self.folder.cleanup()
+        """Each story has the same end, so that even a short one tries to lose the remaining mistakes."""
+        with self.folder:
+            self.run_and_pass("TestY2A")
+            self.check_another_solution()
+            self.check_briefly(("2A", "2B"), 10, afresh=False, ctrl_c_at=math.inf)
+            self.save_scenario("TestHunt2A")
+            self.edit_and_change_the_schedule()
+            self.check_to_the_end()
+            self.fix_all_and_check()
 
-    def run_and_fail(self, file, mistake):
+    def run_and_fail(self, mistake):
+        self.store.set_last_run({})
         if mistake.test in HUNTS:
-            way = settings_of(file, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
+            way = settings_of(MINE, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
             scenario = SavedScenario(3, (), mistake.seed)
-            self.store.add(KnownFailure(name_solution([ROOT / file], ROOT), mistake.test, way, scenario), mistake.seed)
+            self.store.add(KnownFailure(name_solution([ROOT / MINE], ROOT), mistake.test, way, scenario), mistake.seed)
         else:
-            run = settings_of(file, **WAYS_OF_TESTS[mistake.way])
+            run = settings_of(MINE, **WAYS_OF_TESTS[mistake.way])
             record = record_of(mistake.test, mistake.seed, cause="lab")
             remember_trial(self.store, run, ROOT, trial_of(mistake.test), record)
 
@@ -120,17 +132,13 @@ class Student(RuleBasedStateMachine):
         saved_results.save(self.cache, file, machine.results)
         return machine
 
-    @initialize(place=st.sampled_from(PLACES))
-    def begin(self, place):
-        self.plant_and_see(place, 1.0, is_edit=True)
-
     @precondition(lambda self: len(self.mistakes) < 3)
     @rule(place=st.sampled_from(PLACES), seconds=st.sampled_from([1.0, 100.0]), is_edit=st.booleans())
     def plant_and_see(self, place, seconds, is_edit):
         """Without an edit, the mistake was there before, or its cause lies outside the solution's files."""
         self.version += is_edit
         self.mistakes.append(Mistake(*place, next(self.seeds), seconds))
-        self.run_and_fail(MINE, self.mistakes[-1])
+        self.run_and_fail(self.mistakes[-1])
 
     @precondition(lambda self: self.mistakes)
     @rule(which=st.integers(0, 2), is_edit=st.booleans())
@@ -138,11 +146,11 @@ class Student(RuleBasedStateMachine):
         self.version += is_edit
         del self.mistakes[which % len(self.mistakes)]
 
-    @precondition(lambda self: self.mistakes)
     @rule()
     def edit_and_change_the_schedule(self):
         self.version += 1
-        self.mistakes[-1].has_moved = True
+        for mistake in self.mistakes:
+            mistake.has_moved = True
 
     @rule(test=st.sampled_from(list(TESTS)))
     def run_and_pass(self, test):
@@ -179,9 +187,7 @@ class Student(RuleBasedStateMachine):
         assert machine.screen.status == bool(self.mistakes)
         assert ("Done" in text_of(machine.screen)) == (not self.mistakes)
 
-    @rule(is_edit=st.booleans())
-    def fix_all_and_check(self, is_edit):
-        self.version += is_edit
+    def fix_all_and_check(self):
         self.mistakes.clear()
         self.check_to_the_end()
         assert self.store.of(name_solution([ROOT / MINE], ROOT)) == []
@@ -196,12 +202,15 @@ class Student(RuleBasedStateMachine):
         assert screen.is_done == ("Done" in text_of(screen))
 
 
-TestStudent = Student.TestCase
-TestStudent.settings = settings(
-    max_examples=60,
-    stateful_step_count=10,
-    derandomize=True,
-    database=None,
-    deadline=None,
-    suppress_health_check=list(HealthCheck),
-)
+@pytest.mark.parametrize("stories", [3, pytest.param(15, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("first", [place for place in PLACES if place[0] in ("TestY2A", "TestHunt2B")], ids=" ".join)
+def test_done_appears_only_after_the_last_fix(first, stories):
+    options = settings(
+        max_examples=stories,
+        stateful_step_count=10,
+        derandomize=True,
+        database=None,
+        deadline=None,
+        suppress_health_check=list(HealthCheck),
+    )
+    run_state_machine_as_test(lambda: Student(first), settings=options)
