@@ -172,7 +172,7 @@ class Config(shared.Config, RaftGroup):
                     check.result = f"server {leader} leads term {max(leaders)}"
                     return leader
             self.fail(
-                "expected one leader, got none", f"connected servers said (term, leader) {states}", kind="no leader"
+                "expected one leader, got none", f"connected servers said (term, leader) {states}", kind="no election"
             )
 
     def checkTerms(self) -> int:

@@ -12,7 +12,7 @@ FailureKind = Literal[
     "served by a minority",  # also a wrong result: an operation completed without a majority
     "no return",  # a call into the solution has not returned
     "no progress",  # the test waited in vain, or took too long
-    "no leader",  # none in five seconds
+    "no election",  # none has succeeded in five seconds
     "no agreement",  # none in ten seconds, although the test has offered the command again
     "duty",  # a server has not done its part in a working cluster, such as starting an election
     "too slow",  # the operations of lab 3 take too long on average

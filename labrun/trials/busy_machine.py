@@ -40,7 +40,7 @@ TOLERANCE_BY_CAUSE: dict[Cause, Tolerance] = {
     "timeout": Tolerance(2.0, 15.0),
 }
 TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
-    "no leader": Tolerance(1.0, 6.0),
+    "no election": Tolerance(1.0, 6.0),
     "no agreement": Tolerance(1.5, 12.0),
 }
 """The checks that try again for seconds, and so outlast an election. docs/measurements.md has the measured limits."""

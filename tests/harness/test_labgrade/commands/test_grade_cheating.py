@@ -13,7 +13,7 @@ import pytest
 from labgrade.__main__ import main
 from labgrade.running import batch
 from labgrade.worker.run_folder import Plan, Run
-from labrun.record import Record
+from labrun.record import Record, from_line, to_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import UNEXPLAINED, Outcome, Task
 from support.course.grading import grades_of
@@ -256,7 +256,7 @@ def simulate_busy_machine(monkeypatch: pytest.MonkeyPatch, times: int) -> None:
         for record in new_records(self):
             if left[0]:
                 left[0] -= 1
-                record = record.changed(outcome="failed", cause="load", message="too busy", excused=("no leader",))
+                record = record.changed(outcome="failed", cause="load", message="the machine was too busy to judge")
             yield record
 
     monkeypatch.setattr(Run, "new_records", busy)
@@ -273,6 +273,10 @@ def test_trials_on_a_busy_machine_run_again(
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10
     assert "run again, as the machine was too busy to judge: 2 trials" in capsys.readouterr().out
+    first_run = tmp_path / "out/ann/runs/0001/box/report/records.jsonl"  # so far, only the grader's reading was changed
+    record = from_line(first_run.read_bytes().splitlines()[0])
+    first_run.write_bytes(to_line(record.changed(outcome="failed", cause="load", excused=("no leader",))) + b"\n")
+    assert main(["return", str(tmp_path / "out")]) == 0
     assert "failed while the machine was busy: no leader" in grades_of(tmp_path / "out")["ann"]["look"][0]
 
 

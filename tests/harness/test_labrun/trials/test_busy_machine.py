@@ -23,7 +23,7 @@ from support.solutions import solutions
 
 pytestmark = pytest.mark.platform
 
-NO_LEADER = LabFailure("expected one leader, got none", kind="no leader")
+NO_LEADER = LabFailure("expected one leader, got none", kind="no election")
 TERMS = LabFailure("servers disagree on term")
 HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 
