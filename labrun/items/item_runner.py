@@ -16,7 +16,7 @@ from abc import ABC, abstractmethod
 from bdb import BdbQuit
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -243,6 +243,7 @@ class LabTestRunner(ItemRunner):
         self._similar: Similar | None = None  # if it has confirmed the failure
         self._is_in_test = False  # whether a report of the call belongs to a subtest
         self._subtest_error: BaseException | None = None  # the first one
+        self._hidden_subtests = _HiddenSubtests()
 
     def _make_execution(self, solutions: Solutions, s: Settings, out: Callable[[str], None]) -> TrialRun:
         what = solutions, self.item.path, self.node.function, s.seeds.of(self.node.trial), out
@@ -334,8 +335,11 @@ class LabTestRunner(ItemRunner):
         raise failure
 
     def _keep_unexplained(self, failure: Exception) -> None:
+        record = self.plain_failure(cause_of(failure), message_of(failure))
+        if isinstance(failure, TooBusy) and failure.__cause__:
+            record = record.changed(excused=(message_of(failure.__cause__),))
         if not pytest_internals.expects_failure(self.item):
-            keep_unexplained(self.item.config, self.plain_failure(cause_of(failure), message_of(failure)))
+            keep_unexplained(self.item.config, record)
 
     def _confirm_or_excuse(self, excuse: TooBusy) -> Exception:
         """Return the failure behind an excuse if virtual time shows it, too. Otherwise return the excuse."""
@@ -345,7 +349,7 @@ class LabTestRunner(ItemRunner):
             trials = self._virtual_trials(self.execution.solutions, MAX_CONFIRMING, isolate=self.settings.isolate)
             with self._hidden_runs():
                 self._similar = find_similar(failure, self._lab_test(), trials)
-            if self._similar:
+            if self._similar or symptom_of(failure) in self._hidden_subtests.symptoms:
                 return failure
         self.excused.append(message_of(failure))
         return excuse
@@ -449,7 +453,7 @@ class LabTestRunner(ItemRunner):
         fixtures = pytest_internals.fixture_arguments(self.item)
         others = {name: value for name, value in fixtures.items() if name != FIXTURE}
         if is_hidden and "subtests" in others:
-            others["subtests"] = _HiddenSubtests()
+            others["subtests"] = self._hidden_subtests
         return LabTest(
             lambda make_config: self.item.obj(**others, **({FIXTURE: make_config} if FIXTURE in fixtures else {})),
             others,
@@ -528,8 +532,15 @@ class LabTestRunner(ItemRunner):
 class _HiddenSubtests:
     """Replaces the fixture `subtests` in a hidden run, because pytest would report each subtest again."""
 
-    def test(self, *args: Any, **kwargs: Any) -> AbstractContextManager[None]:
-        return suppress(Exception, pytest.fail.Exception, pytest.skip.Exception)
+    def __init__(self) -> None:
+        self.symptoms: set[str] = set()  # of the subtests that have failed
+
+    @contextmanager
+    def test(self, *args: Any, **kwargs: Any) -> Iterator[None]:
+        try:
+            yield
+        except (Exception, pytest.fail.Exception, pytest.skip.Exception) as e:
+            self.symptoms.add(symptom_of(e))
 
 
 def _shorten_output(text: str) -> str:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 import pytest
 
+from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, message_of
 from labrun.trials.evidence import shows
@@ -42,8 +43,9 @@ TOLERANCE_BY_CAUSE: dict[Cause, Tolerance] = {
 TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
     "no election": Tolerance(1.0, 6.0),
     "no agreement": Tolerance(1.5, 12.0),
+    "too slow": Tolerance(0.25, TIME_LIMIT),  # a mean over the whole test
 }
-"""The checks that try again for seconds, and so outlast an election. docs/measurements.md has the measured limits."""
+"""The first two checks try again for seconds, and so outlast an election. docs/measurements.md has the measurement."""
 
 WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
 

@@ -92,6 +92,10 @@ def test_only_a_failure_that_standstills_explain_is_excused(
     assert cause_after(failed_trial(*periods), error) == cause
 
 
+def test_early_standstill_explains_a_low_mean_speed() -> None:
+    assert cause_after(failed_trial((1.0, 4.0)), LabFailure("too slowly", kind="too slow")) == "load"
+
+
 def test_busy_loop_is_not_excused() -> None:
     run = failed_trial((12.0, 19.0))
     run.findings.busy_loop = BusyLoop("raft.py", 10, "ticker")
@@ -224,3 +228,10 @@ def test_failure_stands_if_virtual_time_shows_it_too(lab: Lab, option: str) -> N
     lab.run_quick("--raft=mine.py", "--report=out", option, source=source).assert_outcomes(failed=1)
     record = from_line(Path("out/records.jsonl").read_bytes())
     assert (record.cause, record.message, record.excused) == ("lab", "no leader", ())
+
+
+def test_virtual_time_confirms_a_failed_subtest(lab: Lab) -> None:
+    lab.solution(PINGS, "mine.py")
+    source = FAILS_WHILE_STANDING_STILL.replace("if real_runs[-1]", "with subtests.test()")
+    lab.run_quick("--raft=mine.py", "--report=out", source=source.replace("config, real", "config, subtests, real"))
+    assert from_line(Path("out/records.jsonl").read_bytes()).cause == "lab"
