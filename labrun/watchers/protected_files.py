@@ -15,6 +15,7 @@ import io
 import os
 import shutil
 import sys
+import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -110,12 +111,17 @@ def _redirected_functions() -> Iterator[tuple[object, str, _Redirected]]:
         # The others bypass the functions above, at least on some systems and versions of Python.
         (shutil, "rmtree", _with_paths(path=FileOverlay.for_removing_tree)),
         (tempfile, "mkdtemp mkstemp NamedTemporaryFile TemporaryFile", _make_temporary),
+        (tarfile, "bltn_open", _open),
         (dbm, "open", _with_paths(file=FileOverlay.for_writing)),
     ]
     with suppress(ImportError):  # Python can be built without it
         import sqlite3
 
         table.append((sqlite3, "connect", _with_paths(database=_for_database)))
+    with suppress(ImportError):
+        import bz2
+
+        table.append((bz2, "_builtin_open", _open))
     if sys.version_info[:2] == (3, 13):
         globber = vars(glob)["_StringGlobber"]  # of Path.glob
         table += [(globber, "scandir", _scandir), (globber, "lstat", examines)]

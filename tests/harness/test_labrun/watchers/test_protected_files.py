@@ -47,6 +47,7 @@ STATEMENTS = [
     "os.remove('logs/0'); os.rename('logs', 'older'); os.mkdir('logs')",
     "os.makedirs('logs', exist_ok=True); os.makedirs('a/b/c'); os.removedirs('a/b/c')",
     "os.rmdir('logs')",
+    "import bz2, tarfile; os.mkdir('new'); bz2.open('new/log', 'a').close(); tarfile.open('new/all', 'w').close()",
     "list(map(os.remove, glob.glob('logs/*'))); os.rmdir('logs')",
     "shutil.rmtree('logs'); os.mkdir('logs'); Path('logs/2').write_text('new')",
     "shutil.rmtree('log', ignore_errors=True)",
