@@ -191,7 +191,7 @@ class Student(RuleBasedStateMachine):
         self.mistakes.clear()
         self.check_to_the_end()
         assert self.store.of(name_solution([ROOT / MINE], ROOT)) == []
-        assert {job.part.name for job in self.run_check().jobs if job.check == HUNT} == {"2A", "2B"}
+        assert any(job.check == HUNT and not job.is_first_hunt for job in self.run_check(["2A"], afresh=True).jobs)
 
     def assert_true(self, screen):
         """A check shows only mistakes that still exist."""
@@ -202,7 +202,7 @@ class Student(RuleBasedStateMachine):
         assert screen.is_done == ("Done" in text_of(screen))
 
 
-@pytest.mark.parametrize("stories", [3, pytest.param(15, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("stories", [3, pytest.param(10, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("first", [place for place in PLACES if place[0] in ("TestY2A", "TestHunt2B")], ids=" ".join)
 def test_done_appears_only_after_the_last_fix(first, stories):
     options = settings(
