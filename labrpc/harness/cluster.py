@@ -145,6 +145,12 @@ class Cluster:
         if not self._trial._in_virtual_time and not self._finished:
             self.checkTimeout()
 
+    def _overtime(self) -> float:
+        has_own_limit = getattr(self.checkTimeout, "__func__", None) is not Cluster.checkTimeout
+        if self._passed or self._finished or has_own_limit:
+            return 0.0
+        return self.seconds() - self._time_limit()
+
     def _time_limit(self) -> float:
         return TIME_LIMIT
 
@@ -238,6 +244,7 @@ class Cluster:
     def _starting(self) -> Iterator[None]:
         """Clean up if the servers cannot be started, because the test's `with` block has not begun yet."""
         self._trial.clean_up = lambda e: self.cleanup()
+        self._trial.overtime = self._overtime
         try:
             yield
         except BaseException:

@@ -109,6 +109,7 @@ class BaseTrial:
         self.complete_observer = complete(observer)  # the same with all methods, which the harness calls
         self._host = host
         self._in_virtual_time = False
+        self.overtime: Callable[[], float] = lambda: 0.0  # s by which the running test has exceeded its time limit
         self.figures: Figures | None = None  # set by `end`, or by clean-up if the test did not reach `end`
         self.events: list[Step] = []  # the log: each method that the test called, with its time
         self.leaked: list[threading.Thread] = []  # threads that could not be ended

@@ -13,7 +13,7 @@ second, instead of reading a clock. On a busy machine it looks less often, so a 
 reads the threads' stacks only while a call is overdue. From then on, the time at a debugger's prompt does not count.
 
 The test is interrupted if it is inside the call, or waits for a thread with `join`. Otherwise it fails at its next call
-of the harness.
+of the harness. A test that waits in a loop of its own beyond its time limit is interrupted, too.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from labrpc.harness.stacks.frames import copy_frames
 from labrpc.harness.stacks.thread_report import describe_hang
 from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.trial import BaseTrial
-from labrun.code_origin import is_library
+from labrun.code_origin import is_harness, is_library
 from labrun.solution.solutions import Solutions
 from labrun.watchers.interruption import make_interruptible
 from labsim.scheduler.spin_watchdog import in_debugger
@@ -101,6 +101,9 @@ class Watchdog:
                 if hanging := self._hanging():
                     self._fail(hanging[0], others)
                     runner.interrupt()
+                elif self._is_out_of_time() and not _is_debugging():
+                    self._fail_with(LabFailure("test took longer than 120 seconds", kind="no progress"))
+                    runner.interrupt()
 
         thread = threading.Thread(target=watch, name="lab watchdog", daemon=True)
         thread.start()
@@ -128,7 +131,15 @@ class Watchdog:
         """Fail the test, once. The threads in `others` do not belong to it."""
         if self._failure is None:
             threads = [t for t in threading.enumerate() if t.ident == call.thread or t not in others]
-            self._failure = hanging_call(call.function, describe_hang(call.thread, Stacks(threads).busy()))
+            self._fail_with(hanging_call(call.function, describe_hang(call.thread, Stacks(threads).busy())))
+
+    def _is_out_of_time(self) -> bool:
+        """The harness's own waits fail sooner, and know more."""
+        return any(trial.overtime() > PATIENCE for trial in self._trials)
+
+    def _fail_with(self, failure: LabFailure) -> None:
+        if self._failure is None:
+            self._failure = failure
             for trial in self._trials:
                 trial.fail_later(self._failure)
                 self._failure = trial.failure or self._failure  # an earlier one
@@ -140,4 +151,6 @@ class Watchdog:
         files = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(frame))
         waits_in = next((file for file in files if not is_library(file)), "")
         if waits_in == self._test or any(call.thread == thread for call in self._hanging()):
+            raise self._failure
+        if self._is_out_of_time() and not is_harness(waits_in):  # as in a module that helps the test
             raise self._failure

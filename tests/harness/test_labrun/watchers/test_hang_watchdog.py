@@ -259,3 +259,17 @@ def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.
     monkeypatch.setattr(hang_watchdog, "in_debugger", in_debugger)
     run("waits_for_somebody_who_thinks")
     assert next(looks) > 50
+
+
+def test_loop_of_the_test_ends_after_the_time_limit(lab) -> None:
+    source = """
+import time
+import raft.config
+
+def test_polls(make_config):
+    with make_config(1) as cfg:
+        raft.config.TIME_LIMIT = -100
+        while True:
+            time.sleep(0.05)
+"""
+    lab.run_quick(source=source).stdout.fnmatch_lines(["--- FAIL*", "    test took longer than 120 seconds"])
