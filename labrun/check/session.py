@@ -5,9 +5,11 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import math
+import shlex
 import time
 import zlib
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -195,6 +197,10 @@ class CheckSession:
         arguments += settings_in(config, config.getini("addopts"))  # its other options could choose a way to run
         for setting in [*(config.option.override_ini or ()), "addopts="]:
             arguments += ["-o", setting]
+        plugins = [word for name, word in pairwise([*arguments, *job.settings]) if name == "-p"]
+        if any(Path(f"{plugin}.py").is_file() for plugin in plugins):  # which only `python -m pytest` finds by itself
+            folders = [*config.getini("pythonpath"), config.invocation_params.dir]
+            arguments += ["-o", f"pythonpath={shlex.join(map(str, folders))}"]
         if not hasattr(config, "cache"):
             arguments += ["-p", "no:cacheprovider"]
         return RunningJob(job, self._workers, arguments, self._addresses, project_words(config))

@@ -18,15 +18,20 @@ from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 # --- options -------------------------------------------------------------------------------------------------------
 
 
-def option_names(parser: pytest.Parser) -> dict[str, bool]:
-    """The options that have been added so far, such as "--seed", and whether each needs a value."""
-    names: dict[str, bool] = {}
+def option_names(parser: pytest.Parser) -> dict[str, Any]:
+    """The options that have been added so far, such as "--seed", each with its `nargs` for argparse."""
+    flags = ("store_true", "store_false", "store_const", "append_const", "count")
+    names: dict[str, Any] = {}
     for group in (parser._anonymous, *parser._groups):
         for option in group.options:
             attributes = option.attrs()  # of argparse's action, or in older versions the arguments that make it
-            stores_value = attributes.get("action", "store") in ("store", "append")
-            names |= dict.fromkeys(option.names(), stores_value and attributes.get("nargs") not in (0, "?", "*"))
+            nargs = 0 if attributes.get("action") in flags else attributes.get("nargs")
+            names |= dict.fromkeys(option.names(), nargs)
     return names
+
+
+def options_of(config: pytest.Config) -> dict[str, Any]:
+    return option_names(config._parser)
 
 
 def first_group(parser: pytest.Parser, name: str, title: str) -> pytest.OptionGroup:

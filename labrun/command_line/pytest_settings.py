@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import argparse
 import os
 import shlex
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
 
 import pytest
+
+from labrun.command_line import pytest_internals
 
 ALREADY_IMPORTED = "ignore:Module already imported:pytest.PytestAssertRewriteWarning"
 """The lab's own filter for a second session in one process, in which pytest cannot rewrite the asserts of plugins."""
 
-PROJECT_OPTIONS = pytest.StashKey[dict[str, bool]]()
-"""The options of the project's conftest.py files, and whether each takes a value."""
+PROJECT_OPTIONS = pytest.StashKey[set[str]]()
+"""The options of the project's conftest.py files."""
 
 
 def setting_words(config: pytest.Config) -> list[str]:
@@ -28,26 +32,32 @@ def given_settings(config: pytest.Config) -> tuple[str, ...]:
 
 def settings_in(config: pytest.Config, words: Iterable[str]) -> tuple[str, ...]:
     """Return the same for any words of a command line."""
-    takes_value = {"-p": True, "-W": True, "--pythonwarnings": True, "--runxfail": False}
-    takes_value |= config.stash.get(PROJECT_OPTIONS, {})
+    kept = {"-p", "-W", "--pythonwarnings", "--runxfail", *config.stash.get(PROJECT_OPTIONS, ())}
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    for name, nargs in pytest_internals.options_of(config).items():
+        if name in kept or not name.startswith("--"):  # short options can share a word, as in -qW
+            parser.add_argument(name, nargs=nargs, action=_KeepWords, dest="given")
+    parsed, _ = parser.parse_known_args(list(words), argparse.Namespace(given=[]))
     settings: list[str] = []
-    rest = iter(words)
-    for word in rest:
-        if word.startswith("--"):
-            name, _, value = word.partition("=")
-        else:
-            name, value = word[:2], word[2:]
-        if name not in takes_value:
+    for name, value in parsed.given:
+        if name not in kept or value == ALREADY_IMPORTED:
             continue
-        if takes_value[name] and word == name:
-            value = next(rest, "")
-        if value == ALREADY_IMPORTED or (name == "-p" and value.startswith(("no:", "labrun."))):
+        if name == "-p" and value.startswith(("no:", "labrun.")):
             continue
-        if not takes_value[name]:
-            settings.append(word)
+        if not isinstance(value, str):
+            settings += [name, *(value or ())]
+        elif name.startswith("--"):
+            settings.append(f"{name}={value}")
         else:
-            settings += [f"{name}={value}"] if name.startswith("--") else [name, value]
+            settings += [name, value]
     return tuple(settings)
+
+
+class _KeepWords(argparse.Action):
+    """Keeps an option as it was written. pytest has only the converted values, which may have no such form."""
+
+    def __call__(self, parser: Any, namespace: Any, values: Any, option_string: str | None = None) -> None:
+        namespace.given.append((option_string, values))
 
 
 def _given_words(config: pytest.Config) -> list[str]:
