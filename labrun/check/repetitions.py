@@ -30,8 +30,10 @@ class Repetition:
     check: Check  # in whose column it counts
     test: str
     passes: Passes
+    settings: tuple[str, ...]  # the failure's, unless the test is skipped with them
     state: Literal["open", "back", "gone"] = "open"
     has_warned: bool = False
+    unfinished: float = 0.0  # s of a job that the end of the time has stopped
 
     @property
     def is_tried_enough(self) -> bool:
@@ -74,7 +76,7 @@ class Repetitions:
     def _select(self, failure: KnownFailure, part: Part, test: str) -> None:
         checks = [check for check in self.planner.checks if test in part.tests_of(check)]
         passes = self._results.passes.setdefault(digest(failure), Passes())  # a new sighting starts the count again
-        self._all.append(Repetition(failure, part, check_for(failure, checks), test, passes))
+        self._all.append(Repetition(failure, part, check_for(failure, checks), test, passes, failure.settings))
 
     @property
     def open(self) -> list[Repetition]:
@@ -85,6 +87,13 @@ class Repetitions:
     def gone(self) -> list[Repetition]:
         """The failures that this check has dropped, and whose trials have shown nothing at all."""
         return [repetition for repetition in self._all if repetition.state == "gone" and not repetition.has_warned]
+
+    @property
+    def back(self) -> list[Repetition]:
+        return [repetition for repetition in self._all if repetition.state == "back"]
+
+    def of(self, job: Job) -> Repetition:
+        return next(repetition for repetition in self._all if repetition.failure == job.repeats)
 
     # --- jobs ---
 
@@ -113,6 +122,8 @@ class Repetitions:
 
     def cost(self, repetition: Repetition) -> float:
         """Estimate the seconds of one trial."""
+        if repetition.unfinished:
+            return repetition.unfinished
         if tries := len(repetition.passes.seeds):
             return repetition.passes.seconds / tries
         if repetition.failure.scenario:
@@ -141,7 +152,7 @@ class Repetitions:
 
     def note(self, job: Job, outcome: Outcome, findings: Sequence[Finding]) -> None:
         """Count an outcome of a job that repeats a failure. A warning does not keep the failure's other seeds."""
-        repetition = next(repetition for repetition in self._all if repetition.failure == job.repeats)
+        repetition = self.of(job)
         record = outcome.record
         if record.cause == "load":
             return

@@ -58,6 +58,7 @@ class Runner:
                     self.results.withdraw_failures(check, test)
         self.planner = Planner(self.parts, self.checks, self.results, self.cores, self.graded, self.uses_all_time)
         self._running: list[RunningJob] = []
+        self._began: dict[Job, float] = {}
         self._end = 0.0
         self.repetitions = Repetitions(self.planner, self.store, self.solutions, self.starts_afresh)
 
@@ -103,10 +104,11 @@ class Runner:
 
     def _start(self, job: Job | None) -> bool:
         if job:
-            settings = job.repeats.settings if job.repeats else self.settings
+            settings = self.repetitions.of(job).settings if job.repeats else self.settings
             job = replace(job, settings=settings, listed_rules=self.results.listed_rules(job.part))
             running = self.start(job)
             self._running.append(running)
+            self._began[job] = time.monotonic()
             self.planner.busy[job] = running.waiting
         return job is not None
 
@@ -123,6 +125,8 @@ class Runner:
         waiting = self._count_waiting()
         for running in list(self._running):
             if self._time_left() < -(HUNT_OVERTIME if running.job.check == HUNT else OVERTIME):
+                if running.job.repeats:
+                    self.repetitions.of(running.job).unfinished = time.monotonic() - self._began[running.job]
                 self._stop(running)
                 continue
             doubtful = self._take_outcomes(running)
@@ -143,7 +147,9 @@ class Runner:
         if outcomes and self.interruptions.has_file_changed():
             return []
         for outcome in outcomes:
-            if isinstance(outcome, Skip):
+            if isinstance(outcome, Skip) and job.settings != self.settings:
+                self.repetitions.of(job).settings = self.settings
+            elif isinstance(outcome, Skip):
                 self.obstacles.setdefault(outcome.key.test, outcome.reason)
                 self.planner.impossible.add((job.check.name, outcome.key.test))
             elif _is_doubtful(job, outcome):

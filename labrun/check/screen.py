@@ -237,10 +237,19 @@ class Screen:
         """Say what has become of the earlier failures, unless their test has a new finding."""
         results = self.runner.results
         with_finding = {(finding.check, finding.record.test) for finding in results.findings}
-        gone = [each for each in self.runner.repetitions.gone if (each.check.name, each.test) not in with_finding]
+        gone = [
+            repetition
+            for repetition in self.runner.repetitions.gone
+            if (repetition.check.name, repetition.test) not in with_finding
+        ]
         if gone:
             trials = counted(sum(len(repetition.passes.seeds) for repetition in gone), "trial")
             yield f"failed earlier, but has not come back in {trials}: {_list_repetitions(gone)}"
+        if with_others := [
+            repetition for repetition in self.runner.repetitions.back if repetition.settings != self.runner.settings
+        ]:
+            tests = _list_repetitions(with_others)
+            yield f"failed again with an earlier run's options: {tests}. If those were wrong, add --cache-clear once"
         if self._unrepeated and not self.is_wrong:
             why = "is not repeated with --seed" if self.runner.starts_afresh else "needs more trials"
             yield f"failed earlier, and {why}: {_list_repetitions(self._unrepeated)}"

@@ -494,6 +494,15 @@ def test_failure_that_does_not_fit_into_the_time_stays_stored(store: KnownFailur
     screen = Machine(lambda check, test, seed: {"elapsed": 1e6} if seed == 7000 else {}, store=store).check()
     assert "failed earlier, and needs more trials: TestZ2C on real threads" in text_of(screen)
     assert (screen.status, screen.is_done, len(store.of("mine"))) == (3, False, 1)
+    assert int(text_of(screen).rpartition("--check ")[2]) > 2 * 120
+
+
+@pytest.mark.parametrize(("without_option", "advice"), [(None, "Done"), ({"cause": "died"}, "--cache-clear")])
+def test_options_of_an_earlier_run_do_not_trap_the_student(store, without_option, advice) -> None:
+    store.add(KnownFailure("mine", "TestY2A", ("--sim",)), 7000)
+    machine = Machine(store=store)
+    machine.fields_of = lambda job, key: {} if job.settings else without_option
+    assert advice in text_of(machine.check(settings=("--runslow",)))
 
 
 @pytest.mark.parametrize("is_written", [True, False])
