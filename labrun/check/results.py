@@ -150,8 +150,11 @@ class Results:
 
     def listed_rules(self, part: Part) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
-        records = [finding.record for finding in self.findings_in(part) if finding.level == "failure"]
-        return frozenset(rule for record in records if record.cause == "paper" for rule in record.broken_rules[:1])
+        rules: set[str] = set()
+        for finding in self.findings_in(part):
+            if finding.level == "failure" and finding.record.cause == "paper":
+                rules.update(finding.record.broken_rules[:1])  # the first one has failed the trial
+        return frozenset(rules)
 
     def has_failed(self, *parts: Part) -> bool:
         return any(finding.level == "failure" for part in parts for finding in self.findings_in(part))

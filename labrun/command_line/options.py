@@ -155,7 +155,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "choices": ("off", "list", "count", "all"),
         "help": "for graders: whether the extended rules count like the paper's other rules ('count'), are only "
         "listed ('list'), or are not checked ('off'). With 'all', the default, the newest ones count, too, and "
-        "hunts check duties",
+        "hunts check duties. With any value, a hunt has only the scenarios of a grader's hunt",
     },
     "--inspect": {
         **FLAG,
