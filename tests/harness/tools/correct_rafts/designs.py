@@ -1,0 +1,273 @@
+"""Variations of the algorithm. Each one is safe; a comment says why, unless the paper or the dissertation does."""
+
+from __future__ import annotations
+
+from .variation import Variation
+
+POLLS = """
+    def time_out(self):
+        self.reset_timer()
+        self.poll = {self.me}
+        for peer in self.others:
+            self.spawn(self.sound_out, peer, self.vote_request(self.currentTerm + 1), self.poll)
+
+    def sound_out(self, peer, args, poll):
+        reply = RequestVoteReply()
+        if not self.send_poll(peer, args, reply):
+            return
+        with self.mu:
+            self.observe(reply.Term)
+            if reply.VoteGranted and self.poll is poll and args.Term == self.currentTerm + 1 and self.role != LEADER:
+                poll.add(peer)
+                if self.is_majority(len(poll)):
+                    self.start_election()
+
+    def PreVote(self, args, reply):
+        with self.mu:
+            reply.Term = self.currentTerm
+            reply.VoteGranted = args.Term > self.currentTerm and self.is_up_to_date(args)
+"""
+
+
+def _prevote_by_field(name: str, field: str, *, of_poll: object, of_vote: object) -> Variation:
+    """PreVotes that go to RequestVote, with another value in a field."""
+    sending = f"""
+    def send_poll(self, peer, args, reply):
+        args.{field} = {of_poll}
+        return self.peers[peer].Call("Raft.RequestVote", args, reply)
+    """
+    kind = type(of_vote)
+    return Variation(
+        name,
+        "prevote",
+        methods=POLLS + sending,
+        first={
+            "ask_for_vote": f"args.{field} = {of_vote}",
+            "RequestVote": f"if args.{field} == {of_poll}:\n    return self.PreVote(args, reply)",
+        },
+        last={"reset_timer": "self.poll = None"},
+        edits={"    LastLogTerm: int = 0\n": f"    LastLogTerm: int = 0\n    {field}: {kind.__name__} = {kind()}\n"},
+    )
+
+
+ELECTIONS = [
+    Variation(
+        "prevote-method",
+        "prevote",
+        methods=f"""{POLLS}
+    def send_poll(self, peer, args, reply):
+        return self.peers[peer].Call("Raft.PreVote", args, reply)
+        """,
+        last={"reset_timer": "self.poll = None"},
+    ),
+    _prevote_by_field("prevote-flag", "IsPoll", of_poll=True, of_vote=False),
+    _prevote_by_field("prevote-phase", "Phase", of_poll=0, of_vote=1),
+    Variation(
+        "check-quorum",
+        first={
+            "still_leads": "self.answered[peer] = time.monotonic()",
+            "lead": """
+                recent = [peer for peer in self.others if time.monotonic() - self.answered[peer] < 3.0]
+                if not self.is_majority(len(recent) + 1):
+                    self.role = FOLLOWER
+                    self.reset_timer()
+                    return
+            """,
+        },
+        last={"reset_progress": "self.answered = dict.fromkeys(self.others, time.monotonic())"},
+    ),
+    Variation(
+        "stickiness",
+        first={
+            "__init__": "self.loyal_until = 0.0",
+            "consider": "if time.monotonic() < self.loyal_until:\n    return",
+        },
+        last={"follow": "self.loyal_until = time.monotonic() + MIN_TIMEOUT"},
+    ),
+    Variation(
+        "loyal-until-timeout",
+        first={
+            "__init__": "self.has_leader = False",
+            "time_out": "self.has_leader = False",
+            "consider": "if self.has_leader:\n    return",
+        },
+        last={"follow": "self.has_leader = True"},
+    ),
+    Variation("long-timeouts", edits={"MIN_TIMEOUT = 0.3": "MIN_TIMEOUT = 1.0"}),
+    Variation(
+        "ticks",
+        methods="""
+            def reset_timer(self):
+                self.elapsed = 0
+                self.patience = random.randint(int(MIN_TIMEOUT / TICK), int(2 * MIN_TIMEOUT / TICK))
+
+            def is_overdue(self):
+                return self.elapsed >= self.patience
+        """,
+        first={"tick": "self.elapsed += 1"},
+    ),
+    # The term already has its leader, so a vote for this leader decides nothing.
+    Variation(
+        "leader-as-vote",
+        last={
+            "follow": """
+                if self.votedFor != leader:
+                    self.votedFor = leader
+                    self.persist()
+            """
+        },
+    ),
+    # Only the candidate counts its own vote, and as a follower it no longer counts.
+    Variation(
+        "withdrawn-vote",
+        first={
+            "consider": """
+                if self.role == CANDIDATE and args.Term == self.currentTerm and args.CandidateId < self.me:
+                    self.role = FOLLOWER
+                    self.votedFor = NOBODY
+                    self.persist()
+            """
+        },
+    ),
+]
+
+REPLICATION = [
+    # Section 5.4.2 names this case.
+    Variation("commits-what-all-have", last={"acknowledge": "self.commit_up_to(matches[0])"}),
+    Variation(
+        "pipelining",
+        last={"replicate": "self.nextIndex[peer] = previous + len(entries) + 1"},
+        edits={"self.nextIndex[peer] == args.PrevLogIndex + 1": "self.matchIndex[peer] <= args.PrevLogIndex"},
+    ),
+    Variation(
+        "batches",
+        methods="""
+            def announce(self):
+                self.last_broadcast = time.monotonic() - HEARTBEAT
+        """,
+        edits={"self.entries_from(previous + 1)": "self.entries_from(previous + 1)[:500]"},
+    ),
+    Variation(
+        "heartbeat-rpc",
+        top="""
+            @dataclass
+            class HeartbeatArgs:
+                Term: int = 0
+                LeaderId: int = 0
+                LeaderCommit: int = 0
+
+
+            @dataclass
+            class HeartbeatReply:
+                Term: int = 0
+        """,
+        methods="""
+            def send_heartbeat(self, peer, args):
+                reply = HeartbeatReply()
+                if self.peers[peer].Call("Raft.Heartbeat", args, reply):
+                    with self.mu:
+                        self.still_leads(peer, args, reply)
+
+            def Heartbeat(self, args, reply):
+                with self.mu:
+                    if self.accepts_leader(args, reply):
+                        self.commit_up_to(args.LeaderCommit)
+        """,
+        first={
+            "replicate": """
+                if self.matchIndex[peer] == self.last_index():
+                    self.spawn(self.send_heartbeat, peer, HeartbeatArgs(self.currentTerm, self.me, self.commitIndex))
+                    return
+            """
+        },
+    ),
+    # To handle a request later is the same as if the network had delayed a copy of it.
+    Variation(
+        "buffered-requests",
+        methods="""
+            def AppendEntries(self, args, reply):
+                with self.mu:
+                    if not self.accepts_leader(args, reply):
+                        return
+                    if args.Entries and args.PrevLogIndex > self.last_index():
+                        self.overtakers[args.Term, args.PrevLogIndex] = args
+                    self.take_entries(args, reply)
+                    while early := self.overtakers.pop((self.currentTerm, self.last_index()), None):
+                        self.take_entries(early, AppendEntriesReply())
+        """,
+        first={"__init__": "self.overtakers = {}"},
+    ),
+    Variation(
+        "match-in-reply",
+        last={"take_entries": "reply.Matched = args.PrevLogIndex + len(args.Entries)"},
+        edits={
+            "    Success: bool = False\n": "    Success: bool = False\n    Matched: int = 0\n",
+            "(peer, args.PrevLogIndex + len(args.Entries))": "(peer, reply.Matched)",
+        },
+    ),
+    # The state is saved before the lock is released, and before a thread gets a request to send.
+    Variation(
+        "dirty-flag",
+        "lock",
+        imports="import contextlib",
+        methods="""
+            @contextlib.contextmanager
+            def transaction(self):
+                with self.can_apply:
+                    yield
+                    self.flush()
+
+            def flush(self):
+                if self.is_dirty:
+                    self.is_dirty = False
+                    Raft.persist(self)
+
+            def send(self, *task):
+                self.flush()
+                Raft.spawn(self, *task)
+        """,
+        first={"__init__": "self.is_dirty = False"},
+        edits={
+            "self.persist()": "self.is_dirty = True",
+            "self.spawn(": "self.send(",
+            "with self.mu:": "with self.transaction():",
+        },
+    ),
+    Variation(
+        "chunked-snapshots",
+        imports="from dataclasses import replace",
+        methods="""
+            def send_snapshot(self, peer, args):
+                half = len(args.Data) // 2
+                head = replace(args, Data=args.Data[:half])
+                tail = replace(args, Data=args.Data[half:], Offset=half, Done=True)
+                for chunk in (head, tail):
+                    reply = InstallSnapshotReply()
+                    if not self.peers[peer].Call("Raft.InstallSnapshot", chunk, reply):
+                        return
+                    with self.mu:
+                        if not self.still_leads(peer, args, reply):
+                            return
+                        if reply.Installed:
+                            self.acknowledge(peer, args.LastIncludedIndex)
+
+            def InstallSnapshot(self, args, reply):
+                with self.mu:
+                    if not self.accepts_leader(args, reply):
+                        return
+                    key = args.Term, args.LastIncludedIndex
+                    if not args.Done:
+                        self.heads[key] = args.Data
+                    elif key in self.heads:
+                        self.install(args.LastIncludedIndex, args.LastIncludedTerm, self.heads[key] + args.Data)
+                        reply.Installed = True
+        """,
+        first={"__init__": "self.heads = {}"},
+        edits={
+            '    Data: bytes = b""\n': '    Data: bytes = b""\n    Offset: int = 0\n    Done: bool = False\n',
+            "class InstallSnapshotReply:\n": "class InstallSnapshotReply:\n    Installed: bool = False\n",
+        },
+    ),
+]
+
+DESIGNS = [*ELECTIONS, *REPLICATION]
