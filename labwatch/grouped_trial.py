@@ -44,6 +44,9 @@ class GroupedTrial(PlainTrial, Generic[OfGroup]):
             model.named_servers = self.named_servers  # the same list, which grows
         return models
 
+    def unchecked_steps(self) -> list[str]:
+        return list(dict.fromkeys(line for model in self.of_groups.values() for line in model.unchecked_steps()))
+
     def name_of_group(self, server: int) -> str:
         return self.evidence.journal.groups[self.group_of(server)]
 

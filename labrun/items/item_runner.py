@@ -194,7 +194,7 @@ class ItemRunner(ABC):
 
         run = self.execution
         self.findings, unchecked = inspect_trial(run, test, error)
-        self.uninspected = unchecked or self.uninspected  # a hunt inspects several trials
+        self.uninspected = tuple(dict.fromkeys([*self.uninspected, *unchecked]))  # a hunt inspects several trials
         if run.findings.wake_ups and not self.polling:
             self.polling = find_polling(run.findings.wake_ups, run.solutions.owns, run.source())
             if self.polling:

@@ -35,13 +35,13 @@ def inspect_trial(run: TrialRun, test: LabTest, error: Exception | None = None) 
     if obstacle := _obstacle(run):
         return Inspection(unchecked=(_not_checked(obstacle),))
     found: dict[object, WordedFinding] = {}
-    unchecked: tuple[str, ...] = ()
     try:
         trial = examined_trial(run, error=error)
         for finding in (finding for detector in run.tools.inspections() for finding in detector(trial)):
             key = finding.kind, finding.blamed
             if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
                 found[key] = _worded(finding, trial)
+        unchecked = tuple(map(shown, trial.unchecked_steps()))
     except Exception as e:
         unchecked = (_not_checked(f"of an internal error; please report it: {e!r}"),)
     return Inspection(tuple(found.values()), unchecked)

@@ -47,6 +47,10 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
 
     # --- what depends on the protocol ---
 
+    def unchecked_steps(self) -> list[str]:
+        """Lines that say what the inspections cannot judge in this trial, and why."""
+        return []
+
     def field(self, variable: str) -> Variable:
         """The field that holds a variable of a Finding, or () if it is unknown."""
         return ()

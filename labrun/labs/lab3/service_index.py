@@ -174,6 +174,9 @@ class ServiceTrial(TrialIndex):
     def service(self) -> ServiceIndex:
         return ServiceIndex(self, self.evidence.source.pieces[1], "StartKVServer")
 
+    def unchecked_steps(self) -> list[str]:
+        return [] if self.evidence.trusts_base else super().unchecked_steps()
+
 
 def fields_of(message: bytes | None) -> dict[str, Any]:
     """The fields that were sent in a request or reply. Nested ones have names such as "Op.Key"."""

@@ -10,6 +10,7 @@ from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
+from labrun.labs.lab2.steps.confirmation import Reading
 from labrun.labs.lab2.variables import Name, Variables, find_variables
 from labrun.labs.lab2.variables.behaviour import observe
 from labwatch import journal as j
@@ -38,7 +39,19 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
     def places(self) -> Places:
         return Places(self.source, self.variables, self)
 
+    @functools.cached_property
+    def reading(self) -> Reading | None:
+        """The fields that the invariants judge. Unlike `variables`, it has no guesses."""
+        if self.state is None or self.evidence.journal.dropped:
+            return None
+        return Reading(self.state, self)
+
     # --- for the code that knows no protocol ---
+
+    def unchecked_steps(self) -> list[str]:
+        if self.reading is None:
+            return []
+        return list(self.reading.unchecked())
 
     def field(self, variable: str) -> Variable:
         return self.variables[cast(Name, variable)]

@@ -45,9 +45,7 @@ def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
 
 
 def _wrong_steps(trial: TrialIndex) -> list[WrongStep]:
-    if trial.state is None or trial.evidence.journal.dropped:
-        return []
-    return find_wrong_steps(trial.state, trial, trial.variables, durable=trial.evidence.durable)
+    return find_wrong_steps(trial.reading, durable=trial.evidence.durable) if trial.reading else []
 
 
 def _finding(wrong: WrongStep, trial: TrialIndex, state: StateIndex[RaftCall]) -> Finding:

@@ -1,245 +1,224 @@
-"""Confirm the fields that `variables` has found: a field is trusted only if its values agree with the messages.
-
-A mistake can make some messages disagree, so most agreements are enough.
-"""
+"""Choose the fields that the invariants judge: each has a usual name, and its values agree with the messages."""
 
 from __future__ import annotations
 
 import functools
-import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from labrpc.harness.wording import joined
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER, Numbering
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Roles
+from labrun.labs.lab2.steps import agreement
+from labrun.labs.lab2.steps.agreement import Comparison, Tracks, agrees
+from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.log_indices import log_tracks
-from labrun.labs.lab2.steps.match_index import acknowledged_by
-from labrun.labs.lab2.variables import USUAL_NAMES, Variables
+from labrun.labs.lab2.steps.named_fields import RecordedFields
+from labrun.labs.lab2.variables import Variables
+from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name
 from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
 from labwatch.messages import plainly
 from labwatch.source.code import Variable
-from labwatch.state.recording import Change
 from labwatch.state.values import Value
 
-MIN_AGREEMENT = 0.9
+Verdict = tuple[bool | None, Tracks]
+"""Whether a field agrees with the messages, or None if they do not tell; and the field's tracks."""
 
-Test = Callable[[Instance, Track[Any]], Iterable[bool]]
-"""Compares a field with each message that says something about the variable."""
-
-
-def readings(state: StateIndex[RaftCall], history: History, variables: Variables) -> Iterator[list[Instance]]:
-    """Yield the instances with the tracks of the confirmed fields, once for each field that may be the term."""
-    owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
-    for term in _possible_terms([Instance(state, history, variables, owner) for owner in owners]):
-        reading: Variables = {**variables, "term": term}
-        yield _with_tracks([Instance(state, history, reading, owner) for owner in owners], state, reading)
+OF_ELECTIONS: tuple[Name, ...] = ("term", "vote", "role")
+OF_LOGS: tuple[Name, ...] = ("log", "commit", "match")
 
 
-def _possible_terms(instances: Sequence[Instance]) -> list[Variable]:
-    """The fields that fit the messages best: the one that `variables` has taken for the term, and its rivals."""
-    if not instances or not _numbers(_confirm(instances, likely := instances[0].variables["term"], _is_term)):
-        return []
+class Reading:
+    """The instances of a trial, with the tracks of the confirmed fields. Without the term, there are no instances.
 
-    def agreements(field: Variable, test: Test) -> list[bool]:
-        return [fits for each in instances for fits in test(each, _track(each, field, AS_IN_THE_PAPER))]
-
-    current = agreements(likely, _is_current_term)
-    least = MIN_AGREEMENT * sum(current) / len(current)
-    others = (field for field in _fields_of_type(instances[0].state, int) if field != likely)
-    fields = [likely, *(field for field in others if _numbers(_confirm(instances, field, _is_current_term, least)))]
-    scores = {field: sum(agreements(field, _is_term) + agreements(field, _is_term_of_vote)) for field in fields}
-    return [field for field in fields if scores[field] == max(scores.values())]
-
-
-def _with_tracks(instances: list[Instance], state: StateIndex[RaftCall], variables: Variables) -> list[Instance]:
-    _assign(instances, "term", [_track(instance, variables["term"], AS_IN_THE_PAPER) for instance in instances])
-    _assign(instances, "vote", _confirm(instances, variables["vote"], _is_vote))
-    of_commit = _numbering(instances, variables["commit"], _is_commit, "leadercommit")
-    _assign(instances, "commit", _numbers(_confirm(instances, variables["commit"], _is_commit, numbering=of_commit)))
-    _assign(instances, "log", log_tracks(instances))
-    of_match = _numbering(instances, variables["match"], _is_acknowledged, "prevlogindex")
-    _assign(instances, "match", _confirm_match(instances, variables, of_match))
-    snapshots = (_confirm(instances, field, _is_snapshot, least=1) for field in _fields_of_type(state, bytes))
-    _assign(instances, "snapshot", next(filter(None, snapshots), []))
-    roles = _roles(instances, variables["role"])
-    tracks = _confirm(instances, variables["role"], functools.partial(_is_role, roles)) if roles else []
-    _assign(instances, "role", tracks)
-    for instance in instances:
-        instance.others, instance.roles = instances, roles if tracks else None
-        instance.match_numbering = of_match
-    return instances
-
-
-def _assign(instances: Sequence[Instance], name: str, tracks: Sequence[Track[Any]]) -> None:
-    """Give each instance its track of a variable. Without tracks, the variable stays unknown."""
-    for instance, track in zip(instances, tracks, strict=False):
-        setattr(instance, name, track)
-
-
-def _as_server(instance: Instance, value: Value) -> Value:
-    """Convert an index into `peers` to the server's number in the trial."""
-    return value + instance.history.numbers.start if type(value) is int and value >= 0 else value
-
-
-def _by_server(instance: Instance, value: Value) -> Value:
-    """Give a list or dict with an item for each peer the servers' numbers in the trial as keys."""
-    servers = instance.history.numbers
-    if servers.start and (isinstance(value, dict) or len(by_key(value)) == len(servers)):
-        return {_as_server(instance, key): item for key, item in by_key(value).items()}
-    return value
-
-
-def _confirm(
-    instances: Sequence[Instance],
-    field: Variable,
-    test: Test,
-    least: float = MIN_AGREEMENT,
-    numbering: Numbering = AS_IN_THE_PAPER,
-) -> list[Track[Any]]:
-    """Return a field's track for each instance, or [] if the field fails the test."""
-    tracks = [_track(instance, field, numbering) for instance in instances]
-    if not field or not all(track.is_exact for track in tracks):
-        return []
-    results = [fits for instance, track in zip(instances, tracks, strict=True) for fits in test(instance, track)]
-    return tracks if results and sum(results) >= least * len(results) else []
-
-
-def _track(instance: Instance, field: Variable, numbering: Numbering) -> Track[Any]:
-    """Return the track of a field whose numbers, also those in a list or dict, count in this way.
-
-    Peers get their numbers in the trial.
+    A field in `assumed` takes the place of those with the variable's usual names.
     """
 
-    def as_indices(value: Value) -> Value:
-        if isinstance(value, tuple):
-            return tuple(map(as_indices, value))
-        if isinstance(value, dict):
-            return {key: as_indices(item) for key, item in value.items()}
-        return numbering.to_index(value) if type(value) is int else value
+    def __init__(self, state: StateIndex[RaftCall], history: History, assumed: Variables | None = None) -> None:
+        self.state = state
+        self.history = history
+        self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())
+        self._fields = RecordedFields(state)
+        self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
+        self._candidates |= {name: [field] for name, field in (assumed or {}).items()}
+        self._disagreeing: list[Name] = []
 
-    def read(value: Value) -> Value:
-        value = value if numbering == AS_IN_THE_PAPER else as_indices(value)
-        return _as_server(instance, value) if field == instance.variables["vote"] else _by_server(instance, value)
+        owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
+        self.instances = [Instance(state, history, self.variables, owner) for owner in owners]
+        for instance in self.instances:
+            instance.others = self.instances
+        if self._confirm("term", self._as_term):
+            self._confirm_others()
+        else:
+            self.instances = []
 
-    return Track(instance.state, instance.owner, [field], read)
+    def _confirm_others(self) -> None:
+        self._confirm("vote", self._as_vote)
+        self._confirm("commit", self._as_commit)
+        self._confirm("log", self._as_log)
+        if self._confirm("match", self._as_match):
+            numbering = self._numbering(self.variables["match"], agreement.OF_MATCH, "prevlogindex")
+            for instance in self.instances:
+                instance.match_numbering = numbering
+        if tracks := self._confirm("role", self._as_role):
+            roles = agreement.usual_roles(tracks)
+            for instance in self.instances:
+                instance.roles = roles
+        self._confirm_snapshot()
+        # No invariant judges the values of these two. A change only shows that a thread has acted on a reply.
+        for name in ("next", "votes"):
+            self.variables[name] = next(iter(self._candidates[name]), ())
+
+    def _confirm(self, name: Name, compare: Callable[[Variable], Verdict]) -> Tracks:
+        """Give the instances the tracks of a variable's first field that agrees with the messages, and return them."""
+        verdicts = set()
+        for field in self._candidates[name]:
+            verdict, tracks = compare(field)
+            if verdict:
+                self.variables[name] = field
+                for instance, track in tracks.items():
+                    setattr(instance, name, track)
+                return tracks
+            verdicts.add(verdict)
+        if verdicts == {False}:
+            self._disagreeing.append(name)
+        return {}
+
+    def _confirm_snapshot(self) -> None:
+        for field in self._fields.of_type(bytes):
+            if "snap" in plainly("".join(field)) and agrees(tracks := self._tracks(field), agreement.OF_SNAPSHOT):
+                for instance, track in tracks.items():
+                    instance.snapshot = track
+                return
+
+    def _as_term(self, field: Variable) -> Verdict:
+        tracks = self._tracks(field)
+        return agrees(tracks, agreement.OF_TERM), tracks
+
+    def _as_vote(self, field: Variable) -> Verdict:
+        tracks = self._tracks(field, self._as_server)
+        return agrees(tracks, agreement.OF_VOTE), tracks
+
+    def _as_role(self, field: Variable) -> Verdict:
+        tracks = self._tracks(field)
+        roles = agreement.usual_roles(tracks)
+        if roles is None:
+            return None, tracks
+        comparison = Comparison(functools.partial(agreement.has_roles, roles))
+        return roles.candidate != roles.leader and agrees(tracks, [comparison]), tracks
+
+    def _as_commit(self, field: Variable) -> Verdict:
+        tracks = self._index_tracks(field, self._numbering(field, agreement.OF_COMMIT, "leadercommit"))
+        return agrees(tracks, agreement.OF_COMMIT), tracks
+
+    def _as_match(self, field: Variable) -> Verdict:
+        tracks = self._index_tracks(field, self._numbering(field, agreement.OF_MATCH, "prevlogindex"))
+        return agrees(tracks, agreement.OF_MATCH), tracks
+
+    def _as_log(self, field: Variable) -> Verdict:
+        if not any(call.entries and call.yes for call in self.history.calls_of("append")):
+            return None, {}
+        tracks = log_tracks(self.instances, field, self._candidates["base"])
+        return bool(tracks) and agrees(tracks, agreement.OF_LOG), tracks
+
+    def _tracks(self, field: Variable, read: Callable[[Value], Value] = lambda value: value) -> Tracks:
+        return {instance: Track[Any](self.state, instance.owner, [field], read) for instance in self.instances}
+
+    def _index_tracks(self, field: Variable, numbering: Numbering) -> Tracks:
+        """Return tracks with the indices of Start, for a field with one index or with an index for each peer."""
+        return self._tracks(field, lambda value: self._by_server(_as_indices(value, numbering)))
+
+    def _numbering(self, field: Variable, comparisons: Sequence[Comparison], name: str) -> Numbering:
+        """A field counts as `name` does in messages, or as Start does. In doubt, the lower indices accuse no server."""
+        of_messages = self.history.conventions.numbering(name)
+        if of_messages.shift == 0:
+            return of_messages
+
+        def score(numbering: Numbering) -> tuple[int, int]:
+            return sum(comparisons[0].results(self._index_tracks(field, numbering))), -numbering.shift
+
+        return max(of_messages, AS_IN_THE_PAPER, key=score)
+
+    def _as_server(self, value: Value) -> Value:
+        """Convert an index into `peers` to the server's number in the trial."""
+        return value + self.history.numbers.start if type(value) is int and value >= 0 else value
+
+    def _by_server(self, value: Value) -> Value:
+        """Give a list or dict with an item for each peer the servers' numbers in the trial as keys."""
+        servers = self.history.numbers
+        if servers.start and (isinstance(value, dict) or len(by_key(value)) == len(servers)):
+            return {self._as_server(key): item for key, item in by_key(value).items()}
+        return value
+
+    def alternatives(self) -> Iterator[Reading]:
+        """Yield a reading for each other field, of any name, that fits as the term, the vote or the log.
+
+        A confirmed field may be a mere copy of that field. No message tells, but a copy need not be saved or restored.
+        """
+        rivals: list[tuple[Name, list[Variable], Callable[[Variable], object]]] = [
+            ("term", self._fields.of_type(int), self._may_be_term),
+            ("vote", self._fields.of_type(int), self._may_be_vote),
+            ("log", self._fields.of_type(tuple, dict), lambda field: self._as_log(field)[0]),
+        ]
+        for name, fields, fits in rivals:
+            for field in fields:
+                if self.variables[name] and field not in self.variables.values() and fits(field):
+                    yield Reading(self.state, self.history, {name: field})
+
+    def _may_be_term(self, field: Variable) -> bool:
+        """Whether a field fits as well as the confirmed term. A counter of elections fits only at the candidates."""
+        verdict, tracks = self._as_term(field)
+        confirmed = {instance: instance.term for instance in self.instances}
+        for compare in (agreement.has_terms, agreement.has_had_terms_of_votes):
+            comparison = Comparison(compare)
+            if sum(comparison.results(tracks)) < comparison.least * sum(comparison.results(confirmed)):
+                return False
+        return bool(verdict)
+
+    def _may_be_vote(self, field: Variable) -> bool:
+        """Whether a field has the votes, and no server at first. If only server 0 gets votes, any 0 has them."""
+        verdict, tracks = self._as_vote(field)
+        return bool(verdict) and any(track.first not in self.history.numbers for track in tracks.values())
+
+    def unchecked(self) -> Iterator[str]:
+        """Say which variables the invariants cannot judge, and what would help.
+
+        A line is the same in all trials that need its variables, so that a run shows it once.
+        """
+        needed = [OF_ELECTIONS] if self.history.leaders else []
+        if self.history.put:
+            needed.append(OF_LOGS)
+        for names in needed:
+            if unnamed := [name for name in names if not self._candidates[name]]:
+                advice = joined([BEST_NAMES[name] for name in unnamed])
+                yield f"{_subject(unnamed)}, because the lab has found no field with a usual name; use {advice}"
+        if self._has_lost_the_log() and not self._candidates["base"]:
+            yield (
+                "not checked: wrong steps with log after a snapshot, because the lab has found no field with a usual "
+                f"name for the snapshot's last index; use {BEST_NAMES['base']}"
+            )
+        for name in self._disagreeing:
+            field = ".".join(self._candidates[name][0])
+            yield f"{_subject([name])}, in trials in which the lab cannot match your field {field} with the messages"
+
+    def _has_lost_the_log(self) -> bool:
+        """Whether the log was confirmed only until the first snapshot."""
+        return any(instance.log.first and not instance.log.at_time(instance.end) for instance in self.instances)
 
 
-def _numbering(instances: Sequence[Instance], field: Variable, test: Test, name: str) -> Numbering:
-    """A field counts as `name` does in messages, or as Start does. In doubt, the lower indices accuse no server."""
-    of_messages = instances[0].history.conventions.numbering(name)
-    if of_messages.shift == 0:
-        return of_messages
-
-    def score(numbering: Numbering) -> tuple[int, int]:
-        return sum(sum(test(each, _track(each, field, numbering))) for each in instances), -numbering.shift
-
-    return max(of_messages, AS_IN_THE_PAPER, key=score)
+def _subject(names: Sequence[Name]) -> str:
+    if "term" in names:
+        return "not checked: all wrong steps"
+    return f"not checked: wrong steps with {joined([BEST_NAMES[name] for name in names])}"
 
 
-def _numbers(tracks: list[Track[Any]]) -> list[Track[Any]]:
-    """Return the tracks if all their values are ints, or else []."""
-    values = (value for track in tracks for value in (track.first, *map(track.after, track.changes)))
-    return tracks if all(type(value) is int for value in values) else []
-
-
-def _is_term(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has had each term in which its server has sent requests, or that GetState has returned."""
-    for term, sent in (instance.led | instance.candidacies).items():
-        yield term in track.until(sent)
-    for said in instance.states:
-        yield said.term in track.until(said)
-
-
-def _is_current_term(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field still has these terms, unlike a counter that has passed them."""
-    yield from (term == track.at(sent) for term, sent in (instance.led | instance.candidacies).items())
-    yield from (said.term == track.at(said) for said in instance.states)
-
-
-def _is_term_of_vote(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    return (call.term in track.until(ended) for call, _, ended in instance.grants)
-
-
-def _is_vote(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    for call, _, ended in instance.grants:
-        if instance.term.at(ended) == call.term:
-            vote = track.at(ended)
-            yield type(vote) is int and vote == call.sent.server
-
-
-def _roles(instances: Sequence[Instance], field: Variable) -> Roles | None:
-    """The usual values of a field when a server first asks for votes in a term, and when it first acts as leader."""
-    tracks = [(instance, Track[Any](instance.state, instance.owner, [field])) for instance in instances]
-    candidates = [track.at(sent) for instance, track in tracks for sent in instance.candidacies.values()]
-    leaders = [track.at(sent) for instance, track in tracks for sent in instance.led.values()]
-    if not candidates or not leaders:
-        return None
-    roles = Roles(max(candidates, key=candidates.count), max(leaders, key=leaders.count))
-    return roles if roles.candidate != roles.leader else None
-
-
-def _is_role(roles: Roles, instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """A server is no leader after it has granted a vote, and a leader says that it leads."""
-    for _, _, ended in instance.grants:
-        yield track.at(ended) != roles.leader
-    for said in instance.states:
-        yield said.leads == (track.at(said) == roles.leader)
-
-
-def _is_commit(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has had each new LeaderCommit."""
-    firsts = {call.commit: call.sent for call in reversed(instance.sent) if call.commit > 0}
-    return (commit in track.until(sent) for commit, sent in firsts.items())
-
-
-def _confirm_match(instances: Sequence[Instance], variables: Variables, numbering: Numbering) -> list[Track[Any]]:
-    """A wrong matchIndex is wrong after many replies. So a field with its name only has to count as the messages do.
-
-    A field for PrevLogIndex behaves much like matchIndex, so without that name, another field must be nextIndex.
-    """
-    field = variables["match"]
-    is_named = field and re.fullmatch(USUAL_NAMES["match"], plainly(field[-1]))
-    if is_named and (tracks := _confirm(instances, field, _counts_like_messages, 1, numbering)):
-        return tracks
-    return _confirm(instances, field, _is_acknowledged, 0.6, numbering) if is_named or variables["next"] else []
-
-
-def _counts_like_messages(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """No index is above the highest one that the server ever sends, or that Start returns."""
-    indices = [call.args.lastincludedindex or call.last for call in instance.sent]
-    indices += [took.index or 0 for took in instance.history.accepted if took.server == instance.me]
-    highest = max(indices, default=0)
-    return (peer is not None and index <= highest for _, peer, index in _rises(instance, track))
-
-
-def _is_acknowledged(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    for change, peer, index in _rises(instance, track):
-        term, event = instance.term.after(change), instance.event_before(change)
-        yield peer is not None and index in acknowledged_by(instance, peer, term, event)
-
-
-def _rises(instance: Instance, track: Track[Any]) -> Iterator[tuple[Change, int | None, int]]:
-    """The new indices for peers. The peer is None if the field's keys cannot be the numbers of the servers."""
-    servers = instance.history.numbers
-    for edit in track.edits:
-        before, after = by_key(edit.before), by_key(edit.after)
-        is_by_server = set(after) <= set(servers) and (isinstance(edit.after, dict) or len(after) == len(servers))
-        for key, new in after.items():
-            old = before.get(key)
-            if key != instance.me and type(new) is int and type(old) is int and new > max(old, 0):
-                yield edit.change, key if is_by_server else None, new
-
-
-def _fields_of_type(state: StateIndex[RaftCall], kind: type) -> list[Variable]:
-    changes = (change for step in state.steps for change in step.changes if type(change.new) is kind)
-    return list(dict.fromkeys(change.variable for change in changes))
-
-
-def _is_snapshot(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field only gets snapshots, and never becomes empty."""
-    sizes = {saved.snapshot for server in instance.history.servers.values() for saved in server.saves} - {0}
-    settled = (edit for edit in track.edits if edit.change.time + SETTLING_TIME < instance.end)
-    return (type(edit.after) is bytes and len(edit.after) in sizes for edit in settled)
+def _as_indices(value: Value, numbering: Numbering) -> Value:
+    if numbering == AS_IN_THE_PAPER:
+        return value
+    if isinstance(value, tuple):
+        return tuple(_as_indices(item, numbering) for item in value)
+    if isinstance(value, dict):
+        return {key: _as_indices(item, numbering) for key, item in value.items()}
+    return numbering.to_index(value) if type(value) is int else value

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.cluster import PAPER_KINDS, RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER
 from labrun.labs.lab2.variables import Variables
@@ -85,9 +85,12 @@ class Instance:
         self.sent: list[RaftCall] = []  # these two have only the paper's requests, with a term
         self.handled: list[Exchange] = []
         self.led: dict[int, j.Sent] = {}  # by term: its first request as leader
+        self.campaigns: set[int] = set()  # the terms in which it has asked for votes or for PreVotes
         for call in history.calls.values():
-            if call.term and (call.kind in ("append", "install") or call.asks_for_vote):
+            if call.term and call.kind in PAPER_KINDS:
                 self._add(call)
+            if call.method.kind == "vote" and self._is_own(call.sent):
+                self.campaigns.add(call.term)
         self.handled.sort(key=lambda exchange: exchange.ended.number)
 
         unknown: Track[Any] = Track(state, owner, [()])
@@ -134,11 +137,12 @@ class Instance:
     def may_know_more(self) -> bool:
         """Whether it may have learned something from messages that were not recorded, or that the lab cannot read."""
         history = self.history
+        if history.calls_other_methods or history.counts_from_snapshots or self.state.recording.since > 0:
+            return True
+        if any(call.kind in ("append", "install") and not call.term for call in history.calls.values()):
+            return True
         answered = (call for call in self.sent if call.kind == "append" and call.delivered)
-        is_unread = any(call.args.last is None or call.reply.success is None for call in answered)
-        return (
-            is_unread or history.calls_other_methods or history.counts_from_snapshots or self.state.recording.since > 0
-        )
+        return any(call.args.last is None or call.reply.success is None for call in answered)
 
     @functools.cached_property
     def received(self) -> list[RaftCall]:

@@ -7,13 +7,13 @@ index from the fields is confirmed if it gives the right result each time.
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.variables.log_layout import find_log
+from labwatch.findings.state_index import concerns
 from labwatch.findings.track import Track
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
@@ -49,23 +49,27 @@ class Growth(NamedTuple):
     log: Value  # afterwards
 
 
-def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
-    """Return the track of each instance's log, or [] if the log is not confirmed.
+def log_tracks(
+    instances: Sequence[Instance], field: Variable, offsets: Sequence[Variable]
+) -> dict[Instance, Track[Log | None]]:
+    """Return each instance's track of a field as its log, or {} if the messages do not confirm that.
 
-    If the messages confirm no numbering for a trimmed log, the tracks end before the trial's first snapshot.
+    `offsets` are the fields that may say where a trimmed log begins. If the messages confirm no numbering for a trimmed
+    log, the tracks end before the trial's first snapshot.
     """
     state, history = instances[0].state, instances[0].history
-    layout = find_log(state.in_order, history.accepted, min(state.events, default=0))
-    if layout is None or not all(isinstance(step, str) for step in layout.path) or history.counts_from_snapshots:
-        return []
-    field, term_part = tuple(map(str, layout.path)), layout.term
+    changes = [change for change in state.in_order if concerns(change, field)]
+    layout = find_log(changes, history.accepted, min(state.events, default=0))
+    if layout is None or layout.path != field or history.counts_from_snapshots:
+        return {}
+    term_part = layout.term
     lists = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
     growths = [growth for instance in instances for growth in _growths(instance, lists[instance])]
     if not growths or not all(track.is_exact for track in lists.values()):
-        return []
+        return {}
 
     until = _first_snapshot(instances[0])
-    numbering = _numbering_of_trimmed_logs(lists, growths) if until != math.inf else None
+    numbering = _numbering_of_trimmed_logs(lists, growths, offsets) if until != math.inf else None
     if numbering:
         until = math.inf
     else:  # after a mistake, a log may be too long, so only the first request to each server counts
@@ -74,7 +78,7 @@ def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
     shifts = _shifts(numbering, growths)
     shift = shifts.pop() if len(shifts) == 1 else None
     if shift is None or not all(_has_term_in(growth, term_part) for growth in growths):
-        return []
+        return {}
 
     def combine(log: Value, offset: Value) -> Log | None:
         last = numbering.last(log, offset)
@@ -82,7 +86,7 @@ def log_tracks(instances: Sequence[Instance]) -> list[Track[Log | None]]:
 
     tracks = {each: Track(state, each.owner, [field, numbering.offset], combine, until) for each in instances}
     empty = (track.first for each, track in tracks.items() if each.owner.incarnation == 1 and not state.recording.since)
-    return [] if any(log and log.last > 0 for log in empty) else list(tracks.values())
+    return {} if any(log and log.last > 0 for log in empty) else tracks
 
 
 def _items(log: Value) -> Sequence[Value] | None:
@@ -111,20 +115,26 @@ def _first_snapshot(instance: Instance) -> float:
     return min(made + saved, default=math.inf)
 
 
-def _numbering_of_trimmed_logs(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Numbering | None:
+def _numbering_of_trimmed_logs(
+    lists: dict[Instance, Track[Any]], growths: Sequence[Growth], offsets: Sequence[Variable]
+) -> Numbering | None:
     """Choose among the numberings that fit all requests, and move the fewest entries to other indices.
 
     If no trimmed log has grown, the trimming itself decides. If that fits none and the trial has failed, it is the
-    trimming that is wrong, and the offset is the field that follows the snapshots.
+    trimming that is wrong.
     """
-    fitting = [each for each in _numberings(lists, growths) if len(s := _shifts(each, growths)) == 1 and None not in s]
+    fitting = []
+    for numbering in _numberings(growths[0].log, offsets):
+        shifts = _shifts(numbering, growths)
+        if len(shifts) == 1 and None not in shifts:
+            fitting.append(numbering)
     moves = {each: sum(_moves(each, *of) for of in lists.items()) for each in fitting}
     fitting = [each for each in fitting if moves[each] == min(moves.values())]
     if len({growth.call.last - len(_items(growth.log) or ()) for growth in growths}) > 1:
         return next(iter(fitting), None)
-    first = growths[0].instance
-    by_base = Numbering(offset=first.variables["base"])
-    last_resort = by_base if by_base.offset and by_base in fitting and first.state.failure else None
+    last_resort = None
+    if growths[0].instance.state.failure:
+        last_resort = next((numbering for numbering in fitting if numbering.offset), None)
     sound = (each for each in fitting if not moves[each] and all(_keeps_end(each, *of) for of in lists.items()))
     return next(sound, last_resort)
 
@@ -152,19 +162,12 @@ def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> boo
     )
 
 
-def _numberings(lists: dict[Instance, Track[Any]], growths: Sequence[Growth]) -> Iterator[Numbering]:
-    """The candidates. An offset is a number that changes together with the log; a dict needs none."""
-    if isinstance(growths[0].log, dict):
+def _numberings(log: Value, offsets: Sequence[Variable]) -> Iterator[Numbering]:
+    """The candidates. A dict needs no offset."""
+    if isinstance(log, dict):
         yield Numbering()
-    scores: Counter[Variable] = Counter()
-    for instance, log in lists.items():
-        editing = {instance.state.step_of[change] for change in log.changes}
-        for step in instance.steps:
-            for change in step.changes:
-                if type(change.new) is int and change.path == change.variable:
-                    scores[change.variable] += 1 if step in editing else -1
-    yield from (Numbering(offset=field) for field in +scores)
-    last = (_items(growths[0].log) or [None])[-1]
+    yield from (Numbering(offset=field) for field in offsets)
+    last = (_items(log) or [None])[-1]
     yield from (Numbering(index_part=part) for part, value in parts_of(last).items() if type(value) is int)
 
 

@@ -23,12 +23,12 @@ def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
         return
     first_calls = {(call.term, call.sent.to): call.sent for call in reversed(server.sent) if not call.asks_for_vote}
     for (term, peer), sent in first_calls.items():
-        if peer != server.me and server.term.at(sent) == term and term in server.candidacies:
+        if peer != server.me and server.term.at(sent) == term and term in server.campaigns:
             yield from _check_start(server, peer, term, sent)
     for edit in server.match.edits:
         last, event = edit.step.changes[-1], server.event_before(edit.change)
         term = server.term.after(last)
-        if term not in server.candidacies or (server.roles and server.role.after(last) != server.roles.leader):
+        if term not in server.campaigns or (server.roles and server.role.after(last) != server.roles.leader):
             continue
         for peer, index in by_key(edit.after).items():
             first = first_calls.get((term, peer))
@@ -100,11 +100,14 @@ def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> It
 
 def acknowledged_by(server: Instance, peer: int, term: int, event: j.Event) -> Iterator[int]:
     """The last indices of the requests that a peer has accepted in a term, as far as the leader knows at an event."""
-    for call in _replies(server, peer, term, event):
-        if call.kind == "install" and call.reply_term <= term:
-            yield call.args.lastincludedindex or 0
-        elif call.kind == "append" and call.yes:
-            yield call.last
+    return map(acknowledged_in, _replies(server, peer, term, event))
+
+
+def acknowledged_in(call: RaftCall) -> int:
+    """The last index of a request whose delivered reply accepts it, or else 0."""
+    if call.kind == "install" and call.reply_term <= call.term:
+        return call.args.lastincludedindex or 0
+    return call.last if call.kind == "append" and call.yes else 0
 
 
 def _replies(server: Instance, peer: int, term: int, event: j.Event) -> Iterator[RaftCall]:

@@ -56,7 +56,7 @@ def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
         uses += [(ended, call.acknowledged, "acknowledged") for call, _, ended in accepted if call.entries]
     else:
         uses += [(event, index, "was counted for the commit of") for event, index in _unsafe_commits(server)]
-    for edit in server.commit.edits:
+    for edit in () if server.may_know_more else server.commit.edits:
         event, term = _event_after(edit.change), server.terms_at(edit.change)[-1]
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
         if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):

@@ -1,41 +1,23 @@
 """Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
 
 Facts, diagnoses and the picture use this result; the picture also needs the parts of the log (`log_layout`).
-A wrong result only leads to less helpful explanations. The invariants (`steps`) confirm a field before they trust it.
+A wrong result only leads to less helpful explanations. The invariants (`steps`) do not use it.
 """
 
 from __future__ import annotations
 
 import ast
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-from labwatch.messages import plainly
+from labrun.labs.lab2.variables.names import USUAL_NAMES, has_usual_name
+from labrun.labs.lab2.variables.names import Name as Name
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable, split_chain
 
-Name = Literal["term", "vote", "role", "log", "commit", "applied", "next", "match", "timer", "base", "votes"]
-"""`timer` is the election timeout, `base` the last index in the snapshot, and `votes` those that a candidate has."""
-
 Variables = dict[Name, Variable]
 """The field for each name, or () if there is none."""
-
-USUAL_NAMES: dict[Name, str] = {
-    "term": "(curr?(ent)?)?term",
-    "vote": "vote(dfor)?",
-    "role": "role|state|status|isleader",
-    "log": "logs?|entries",
-    "commit": "commit(ted)?(index|idx)?",
-    "applied": "(last)?applied(index)?",
-    "next": "next(index|idx)?",
-    "match": "match(index|idx)?",
-    "timer": "(election)?(deadline|due|timer)|last(heard|contact)",
-    "base": "(lastincluded|snapshot|snap)(index|idx)|base|offset",
-    "votes": "(num|n|granted|received)?votes(granted|received)?|votecount",
-}
-"""In lower case and without underscores."""
 
 
 class Behaviour(NamedTuple):
@@ -58,8 +40,8 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     said = code.returned("GetState")
     in_source = {"term": said, "role": said, "commit": code.assigned_from("LeaderCommit")}
     found: Variables = {}
-    for name, pattern in USUAL_NAMES.items():
-        named = [field for field in used if re.fullmatch(pattern, plainly(field[-1]))]
+    for name in USUAL_NAMES:
+        named = [field for field in used if has_usual_name(field[-1:], name)]
         likely = [*named, *(field for field in in_source.get(name, ()) if field in fields)]
         if name == "role":  # `state` may be an object with all other variables
             likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
@@ -73,7 +55,7 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
 
 
 def _has_usual_name(field: Variable) -> bool:
-    return any(re.fullmatch(pattern, plainly(field[-1])) for pattern in USUAL_NAMES.values())
+    return any(has_usual_name(field[-1:], name) for name in USUAL_NAMES)
 
 
 def is_field(node: ast.AST) -> bool:

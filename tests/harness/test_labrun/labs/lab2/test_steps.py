@@ -9,7 +9,6 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.labs.lab2.steps.confirmation import readings
 from labrun.trials.evidence import examined_trial, explain
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
@@ -344,8 +343,7 @@ def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, tes
     run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
     assert error is None
     assert wrong_steps(run) == set()
-    trial = examined_trial(run)
-    (instances,) = readings(trial.state, trial, trial.variables)
+    instances = examined_trial(run).reading.instances
     assert [name for name in confirmed.split() if not any(getattr(each, name).changes for each in instances)] == []
 
 

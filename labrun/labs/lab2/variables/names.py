@@ -1,0 +1,50 @@
+"""The paper's variables, and the names that solutions usually give their fields."""
+
+from __future__ import annotations
+
+import re
+from typing import Literal
+
+from labwatch.messages import plainly
+from labwatch.source.code import Variable
+
+Name = Literal["term", "vote", "role", "log", "commit", "applied", "next", "match", "timer", "base", "votes"]
+"""`timer` is the election timeout, `base` the last index in the snapshot, and `votes` those that a candidate has."""
+
+_INDEX = "(index|indexes|indices|idx|idxs|ind|ix)"
+
+USUAL_NAMES: dict[Name, str] = {
+    "term": "(curr?|current|my)?(term|epoch)(num|number)?",
+    "vote": "(curr?|current|my)?vote|voted?for(id)?|voted",
+    "role": "(curr?|current|my|server|node|raft)?(role|state|status|mode)|isleader",
+    "log": "(my|raft)?logs?|(log)?entries",
+    "commit": f"(last)?commit(t?ed)?{_INDEX}?|commitlen(gth)?",
+    "applied": f"(last)?applied{_INDEX}?",
+    "next": f"(peer)?next{_INDEX}?|sentlen(gth)?",
+    "match": f"(peer)?(match|matched|acked){_INDEX}?|ackedlen(gth)?",
+    "timer": "(election)?(deadline|due|timer)|last(heard|contact)",
+    "base": f"(last)?(included?|snapshot|snap)(last)?{_INDEX}|(log|snapshot)?(base|offset|first|start){_INDEX}?",
+    "votes": "(num|n|granted|received)?votes(granted|received)?|votecount|voters",
+}
+"""Regular expressions for names in lower case and without underscores."""
+
+BEST_NAMES: dict[Name, str] = {
+    "term": "currentTerm",
+    "vote": "votedFor",
+    "role": "role",
+    "log": "log",
+    "commit": "commitIndex",
+    "match": "matchIndex",
+    "base": "lastIncludedIndex",
+}
+"""The names that the lab advises. Except for `role`, they are the paper's."""
+
+
+def has_usual_name(field: Variable, name: Name) -> bool:
+    """Whether a field has a usual name of a variable. The log may be a list inside an object with such a name."""
+    attributes = field if name == "log" else field[-1:]
+    return any(re.fullmatch(USUAL_NAMES[name], plainly(attribute)) for attribute in attributes)
+
+
+def has_best_name(field: Variable, name: Name) -> bool:
+    return name in BEST_NAMES and plainly(field[-1]) == plainly(BEST_NAMES[name])
