@@ -47,8 +47,8 @@ class Leader:
     stored: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that is certainly stored
     stored_at: dict[tuple[int, int], float] = field(default_factory=dict)  # by peer and index: when the leader knew
     majorities: list[tuple[int, j.Event]] = field(default_factory=list)  # (index, event when a majority may have it)
-    may_commit: int = 0  # the highest index of its term that a majority may have, or 0
-    surely_committed: int = 0  # the same, if a majority certainly has it
+    may_commit: int = 0  # the highest index of its term that a majority may have, or that all servers may have
+    surely_committed: int = 0  # the highest index of its term that a majority certainly has
 
 
 class RaftCall(Call, kw_only=True):
@@ -152,6 +152,16 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
         self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
+        self._unknown_requests: dict[tuple[int, int], j.Sent] = {}  # by the sender's term and number: the first one
+
+    def may_have_won(self, server: int, term: int, before: j.Event) -> bool:
+        """Whether a server may have acted as a term's leader before an event. An unknown method may be a heartbeat.
+
+        From then on, a vote for this server decides nothing. So a follower may note its leader in votedFor.
+        """
+        leader = self.leader_of.get((term, server))
+        requests = leader.first if leader else None, self._unknown_requests.get((term, server))
+        return any(request.number <= before.number for request in requests if request)
 
     def may_have_led(self, server: int, term: int) -> bool:
         """Whether a server may have made the entries of a term. A leader may crash before its first message."""
@@ -172,6 +182,7 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
         call = RaftCall(e, method=method, kind=kind, known_kind=known_kind, args=args, term=term)
         if method.is_unknown:
             self.calls_other_methods = True
+            self._unknown_requests.setdefault((self.term_sent[e.server], e.server), e)
         if term not in self.first_seen:
             self.first_seen[term] = e.number
         if term and known_kind != "other" and self.is_live(e):
@@ -187,7 +198,7 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
             if self.term_sent[e.server] > call.term > 0 and call.known_kind != "other":
                 call.newer_term = self.term_sent[e.server]
             if call.args.lastincludedindex is not None:
-                self._note_snapshot(e.server, call.args.lastincludedindex)
+                self.note_snapshot(e.server, call.args.lastincludedindex)
         return call
 
     def see_ended(self, e: j.Ended) -> RaftCall | None:
@@ -211,11 +222,11 @@ class Cluster(TrialModel[RaftCall, RaftServer]):
             self.first_seen.setdefault(e.term, e.number)
 
     def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
-        self._note_snapshot(e.server, e.index)
+        self.note_snapshot(e.server, e.index)
 
     def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        self._note_snapshot(e.server, e.index)
+        self.note_snapshot(e.server, e.index)
 
-    def _note_snapshot(self, server: int, index: int) -> None:
+    def note_snapshot(self, server: int, index: int) -> None:
         if type(index) is int:
             self.snapshot_of[server] = max(self.snapshot_of[server], index)

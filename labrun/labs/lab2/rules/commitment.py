@@ -79,7 +79,10 @@ class Commitment:
             leader.majorities.append((majority, e))
         if majority >= leader.first_of_term:
             leader.may_commit = majority
-            self.may_know(e, majority)
+        elif len(leader.acknowledged.keys() - {leader.server}) == self._cluster.n - 1:
+            # 5.4.2: an older entry is safe if it "is stored on every server".
+            leader.may_commit = min(index for peer, index in leader.acknowledged.items() if peer != leader.server)
+        self.may_know(e, leader.may_commit)
 
     def may_know(self, e: j.OfServer, index: int) -> None:
         """Note that the instance of an event may consider this index committed from now on."""

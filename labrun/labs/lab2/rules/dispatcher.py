@@ -110,6 +110,9 @@ class Dispatcher:
     def _see_saved(self, e: j.Saved) -> None:
         self._storage.see_saved(e)
         if self.cluster.is_live(e):
+            if e.snapshot:  # the journal does not show a test's own call of Snapshot
+                index = min(self._applying.covered(e.server), self._saved_snapshots.highest_index(e.snapshot))
+                self.cluster.note_snapshot(e.server, int(index))
             self._applying.see_saved(e)
             self._acknowledged.see_saved(e)
             self._saved_snapshots.see_saved(e)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from typing import NamedTuple
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
@@ -10,6 +11,13 @@ from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
+
+
+class _Withdrawal(NamedTuple):
+    """A candidate's vote for another candidate of its term."""
+
+    message: str
+    events: tuple[j.Event, j.Event]
 
 
 class Elections:
@@ -23,11 +31,13 @@ class Elections:
         self._electors: dict[tuple[int, int], set[int]] = defaultdict(set)  # the servers that it has asked
         self._supporters: dict[tuple[int, int], Counter[int]] = defaultdict(Counter)  # replies that may be votes
         self._late_votes: dict[tuple[int, int], RaftCall] = {}  # a vote for an older term that has arrived in this one
+        self._withdrawals: dict[tuple[int, int], _Withdrawal] = {}
 
     def see_new_leader(self, term: int, e: j.Sent) -> None:
         """Check the first message of a leader."""
         self._check_one_leader("two leaders", f"sent as leader of term {term}", term, e)
         self._check_majority(f"sent as leader of term {term}", term, e)
+        self._check_withdrawal(e.server, term)
 
     def see_claim(self, term: int, e: j.Said) -> None:
         """Check an answer of GetState that says that the server leads."""
@@ -99,6 +109,8 @@ class Elections:
 
     def see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate, term = call.sent.to, call.sent.server, call.term
+        if self._cluster.may_have_won(candidate, term, call.ended or e):
+            return
         self._check_one_vote(voter, candidate, term, e)
         candidacy = self._candidacies.get((voter, term))
         if candidacy is not None and candidacy.number < began.number:
@@ -127,4 +139,14 @@ class Elections:
                 f"server {voter} was a candidate and voted for {candidate}, both in term {term}, "
                 f"at {time_of(first)} and {time_of(second)} (Figure 2, Candidates: vote for self; RequestVote, rule 2)"
             )
-            self._findings.report("two votes", message, first, second)
+            self._withdrawals.setdefault((voter, term), _Withdrawal(message, (first, second)))
+            self._check_withdrawal(voter, term)
+
+    def _check_withdrawal(self, server: int, term: int) -> None:
+        """Only a candidate counts its own vote. So it may give the vote to a rival, unless it leads the term."""
+        if withdrawal := self._withdrawals.get((server, term)):
+            leads = (term, server) in self._cluster.leader_of
+            question = "" if leads else "does it vote for itself, or else give up its own election?"
+            self._findings.report(
+                "two votes", withdrawal.message, *withdrawal.events, question=question, is_certain=leads
+            )

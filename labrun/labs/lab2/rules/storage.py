@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
@@ -111,6 +112,10 @@ class SavedSnapshots:
 
     def see_made(self, e: j.MadeSnapshot) -> None:
         self._indices[e.size].append(e.index)
+
+    def highest_index(self, size: int) -> float:
+        """The last index that a snapshot of this size may cover. It is unknown if no service has made the snapshot."""
+        return max(self._indices[size], default=math.inf)
 
     def see_saved(self, e: j.Saved) -> None:
         size, newer = self._saved.get(e.server, (0, 0))

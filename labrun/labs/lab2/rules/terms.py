@@ -7,7 +7,7 @@ from collections import defaultdict
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
-from labrun.labs.lab2.rules.findings import Findings
+from labrun.labs.lab2.rules.findings import STRICT, Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, REACTION_TIME, NewerTerm, NewerTerms
 from labwatch import journal as j
 
@@ -69,7 +69,7 @@ class Terms:
             message = (
                 f"server {server} answered with term {before} at {time_of(earlier)}, and with term {term} to a "
                 f"{call.sent.request.method} that came later, at {time_of(began)} "
-                "(Figure 2, State: currentTerm increases monotonically)"
+                f"(Figure 2, State: currentTerm increases monotonically; {STRICT})"
             )
             self._findings.report("older term", message, earlier, e)
         if term > before:
@@ -194,7 +194,7 @@ class Terms:
         """5.1: a leader has not reacted to a newer term in time (see newer_terms)."""
         message = (
             f"server {e.server} said at {time_of(e)} that it leads term {e.term}, and had been answered with term "
-            f"{newer.term} at {time_of(newer.event)} (Figure 2, All Servers, rule 2)"
+            f"{newer.term} at {time_of(newer.event)} (Figure 2, All Servers, rule 2; {STRICT})"
         )
         if self._cluster.virtual:
             self._findings.report("leads an old term", message, newer.event, e)

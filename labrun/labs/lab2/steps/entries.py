@@ -32,6 +32,8 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
     requests = [call for call in server.requests_in(edit.step) if call.kind == "append"]
     change, event = _removal(edit), server.event_before(edit.changes[0])
     if edit.step.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
+        if _may_have_kept_a_request(server, edit.change, new):
+            return None
         return WrongStep(
             "entries at wrong indices",
             f"at {change.time:.3f} s {server} got entries up to index {requests[0].last}, and its log grew from "
@@ -52,6 +54,15 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
             context=edit.changes,
         )
     return None
+
+
+def _may_have_kept_a_request(server: Instance, change: Change, new: Log) -> bool:
+    """Whether a request has overtaken the others, and ends where the log ends now. A follower may keep it for later."""
+    for call in server.received:
+        has_arrived = call.began is not None and call.began.number <= change.origin.event
+        if has_arrived and call.entries and not call.reply.success and call.last == new.last:
+            return True
+    return False
 
 
 def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:

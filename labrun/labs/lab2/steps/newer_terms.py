@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
+from labrun.labs.lab2.rules.findings import STRICT
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Exchange, Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch import journal as j
@@ -15,7 +16,7 @@ from labwatch.state.recording import Change, Decision
 LEADS_ON = "leads on in a newer term"
 
 REACTION_TIME = 0.3  # s after which a server that has not adopted a term has ignored it for good
-MAX_LEASE = 1.5  # s after a leader's request or a restart in which a server may ignore candidates (section 6)
+MIN_LEASE = 1.5  # s for which any server may ignore candidates, however short its election timeout is
 
 
 def leader_steps_down(server: Instance) -> Iterator[WrongStep]:
@@ -56,9 +57,11 @@ def term_of_request_is_adopted(server: Instance) -> Iterator[WrongStep]:
             continue
         obeys = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
         if obeys or (_is_seen(server, exchange) and _stays_below(server, call.term, ended.time + REACTION_TIME)):
+            remark = "" if obeys else f" ({STRICT})"
             yield WrongStep(
                 "ignores a newer term",
-                f"{server} stayed in term {term} after {call.sent.method_name} of term {call.term} at {time_of(began)}",
+                f"{server} stayed in term {term} after {call.sent.method_name} of term {call.term} at "
+                f"{time_of(began)}{remark}",
                 "does the handler first adopt a newer term?",
                 event=ended,
                 decision=_guard_of_adoption(server, server.state.decisions_in_handler(call)),
@@ -70,13 +73,27 @@ def term_of_request_is_adopted(server: Instance) -> Iterator[WrongStep]:
 
 def _is_seen(server: Instance, exchange: Exchange) -> bool:
     """Whether a request's term must have been looked at. A busy server may refuse at once, with an empty reply."""
-    call, began, ended = exchange
+    call, _, ended = exchange
     if not call.asks_for_vote:
         return exchange.is_accepted or call.reply.term == server.term.at(ended) > 0
-    heard = [other.began.time for other in server.handled if not other.call.asks_for_vote]
-    heard += [other.sent.time for other in server.sent if not other.asks_for_vote]
-    heard += [server.state.changes[server.owner][0].time]
-    return not any(began.time - MAX_LEASE < time <= ended.time for time in heard)
+    return not _may_be_loyal(server, exchange)
+
+
+def _may_be_loyal(server: Instance, exchange: Exchange) -> bool:
+    """Whether a server may ignore a candidate, because it believes that a leader exists (section 6).
+
+    That belief lasts for an election timeout, whose length only the server's own next election shows. The longest
+    timeout may be twice as long as this one.
+    """
+    now = exchange.ended.time
+    contact = server.state.changes[server.owner][0].time  # a restarted server cannot know when it last heard a leader
+    for call in server.history.calls.values():
+        if call.kind in ("append", "install") or call.method.is_unknown:
+            for event in (call.sent, call.began):
+                if event and event.server == server.me and event.time <= now:
+                    contact = max(contact, event.time)
+    timeouts = [sent.time - contact for sent in server.candidacies.values() if contact < sent.time <= now]
+    return not timeouts or exchange.began.time < contact + max(MIN_LEASE, 2 * min(timeouts))
 
 
 def _stays_below(server: Instance, term: int, until: float) -> bool:
@@ -99,7 +116,8 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
         if change or (decision and is_lasting):
             yield WrongStep(
                 "ignores a newer term",
-                f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)}",
+                f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)} "
+                f"({STRICT})",
                 "does it adopt the newer term of every reply?",
                 event=arrival,
                 change=change,

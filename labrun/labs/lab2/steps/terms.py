@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.rules.findings import STRICT
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch import journal as j
@@ -48,8 +49,8 @@ def vote_is_constant(server: Instance) -> Iterator[WrongStep]:
         votes += [(call.sent.server, ended) for each in own for call, _, ended in each.grants if call.term == term]
         votes += [(server.me, each.candidacies[term]) for each in own if term in each.led and term in each.candidacies]
         given = next((at for vote, at in votes if vote == edit.before and at.number <= event.number), None)
-        leaders = [other.me for other in server.others if term in other.led and other.led[term].number <= event.number]
-        if given and edit.after not in leaders:
+        is_for_leader = type(edit.after) is int and server.history.may_have_won(edit.after, term, event)
+        if given and not is_for_leader:
             yield WrongStep(
                 "vote changes",
                 f"{server} voted for server {edit.before!r} in term {term}, and at {edit.change.time:.3f} s changed "
@@ -68,10 +69,13 @@ def older_request_changes_nothing(server: Instance) -> Iterator[WrongStep]:
     for edit in (edit for track in tracks for edit in track.edits):
         call = edit.step.handling
         if call and call.began and call.kind != "other" and 0 < call.term < (term := server.term.at(call.began)):
+            # Even an old leader's snapshot has only committed entries.
+            is_safe = call.kind == "install" and server.term.after(edit.step.changes[-1]) >= term
+            remark = f" (Figure 13, rule 1; {STRICT})" if is_safe else ""
             yield WrongStep(
                 "obeys an older term",
                 f"{server} was in term {term}, and at {time_of(call.began)} {call.sent.method_name} of term "
-                f"{call.term} changed its {edit.changes[0].field}",
+                f"{call.term} changed its {edit.changes[0].field}{remark}",
                 "does the handler refuse older terms first?",
                 event=call.began,
                 change=edit.changes[0],
@@ -128,7 +132,7 @@ def candidate_yields(server: Instance) -> Iterator[WrongStep]:
             yield WrongStep(
                 "stays a candidate",
                 f"{server} stayed a candidate in term {call.term} after AppendEntries from that term's leader at "
-                f"{time_of(began)} (Figure 2, Candidates: convert to follower)",
+                f"{time_of(began)} (Figure 2, Candidates: convert to follower; {STRICT})",
                 event=ended,
                 decision=next((d for d in decisions if role in server.state.code.variables_read(d.line)), None),
                 line=server.handler_of(call),

@@ -153,20 +153,36 @@ def elect(trial: FakeTrial, candidate: int, term: int) -> None:
             trial.send(candidate, to, RequestVoteArgs(term, candidate), RequestVoteReply)
 
 
-def test_candidate_that_votes_for_another_breaks_a_rule(trial: FakeTrial) -> None:
+def test_candidate_that_votes_for_another_must_not_lead(trial: FakeTrial) -> None:
     elect(trial, 1, term=1)
     elect(trial, 2, term=2)
     trial.vote(0, 2, term=2)
+    trial.vote(2, 1, term=2)
+    assert trial.rules == []
+    trial.append(2, 1, term=2)
     assert trial.rules == ["two votes"]
     assert "server 2 was a candidate and voted for 0, both in term 2" in trial.broken[0]
 
 
-def test_voter_that_becomes_a_candidate_breaks_a_rule(trial: FakeTrial) -> None:
+def test_voter_that_becomes_the_leader_breaks_a_rule(trial: FakeTrial) -> None:
     elect(trial, 1, term=1)
     trial.vote(0, 2, term=2)
     trial.now += 0.5
     elect(trial, 2, term=2)
+    trial.vote(2, 1, term=2)
+    trial.append(2, 1, term=2)
     assert trial.rules == ["two votes"]
+
+
+@pytest.mark.parametrize(("leader", "rules"), [(1, []), (0, ["two votes"])])
+def test_second_vote_is_allowed_only_for_the_leader_of_the_term(leader: int, rules: list[str]) -> None:
+    trial = FakeTrial(servers=5)
+    trial.vote(0, 2, term=1)
+    trial.vote(leader, 3, term=1)
+    trial.vote(leader, 4, term=1)
+    trial.append(leader, 2, term=1)
+    trial.vote(1, 2, term=1)
+    assert trial.rules == rules
 
 
 def test_candidate_may_vote_for_itself_after_first_request(trial: FakeTrial) -> None:
@@ -655,6 +671,14 @@ def test_commit_of_older_term_by_counting_breaks_a_rule(led_trial: FakeTrial) ->
         "server 1, leader of term 2, committed index 1, an entry of term 1, when a majority had it"
         in led_trial.broken[0]
     )
+
+
+def test_older_entry_that_all_servers_have_may_be_committed(led_trial: FakeTrial) -> None:
+    led_trial.append(0, 1, 1, entries="1a")
+    led_trial.append(1, 2, 2, entries="1a")
+    led_trial.append(1, 0, 2, prev=1)
+    led_trial.append(1, 2, 2, prev=1, commit=1)
+    assert led_trial.rules == []
 
 
 def test_commit_by_counting_is_found_from_acknowledgements(led_trial: FakeTrial) -> None:
@@ -1163,7 +1187,7 @@ def test_rules_can_be_checked_after_the_trial(trial: FakeTrial) -> None:
         ("commits_in_start", "TestBasicAgree2B", 3, "commits too early"),
         ("votes_for_older_logs", "TestFailAgree2B", 10, "vote for an older log"),
         ("longer_log_wins", "TestRejoin2B", 3, "leader lacks a committed entry"),
-        ("commits_older_terms_by_counting", "TestPersist12C", 3, "commits too early"),
+        ("commits_older_terms_by_counting", "TestPersist32C", 3, "commits too early"),
         ("forgets_the_term_in_a_crash", "TestPersist22C", 5, "older term"),
         ("persists_now_and_then", "TestPersist32C", 3, "vote not saved"),
         ("persists_now_and_then", "TestPersist32C", 3, "entry not saved"),
