@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Roles
 from labrun.labs.lab2.steps.match_index import acknowledged_in
 from labwatch.findings.track import Track, by_key
+from labwatch.state.values import Value
 
 Tracks = dict[Instance, Track[Any]]
 
@@ -15,7 +17,9 @@ MOST = 0.9
 """The share of messages that must agree. A mistake can make some of them disagree."""
 
 MANY = 0.3
-"""The share for an index that may have moved on before its request leaves. Another number agrees only by chance."""
+"""The share for an index that changes before or after its message. Another number agrees only by chance."""
+
+MIN_REST = 0.01  # s after a reply in which its thread may still wait for the lock
 
 
 class Comparison(NamedTuple):
@@ -93,16 +97,30 @@ def has_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 
 def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """When a leader sends a request, the field has the highest index that the receiver has acknowledged."""
+    """The field has the highest index that each peer has acknowledged."""
+    return (value == index for index, value in _values_by_acknowledgement(instance, track))
+
+
+def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """The field is no length, which would be one more than this index."""
+    return (type(value) is int and value != index + 1 for index, value in _values_by_acknowledgement(instance, track))
+
+
+def _values_by_acknowledgement(instance: Instance, track: Track[Any]) -> Iterator[tuple[int, Value]]:
+    """Yield each index that was a peer's highest for a while, with the peer's item once the leader has reacted."""
     for (peer, term), calls in instance.sent_to.items():
-        replies = [(call.delivered.number, acknowledged_in(call)) for call in calls if call.delivered]
-        replies.sort(reverse=True)
+        replies = sorted((call.delivered.time, acknowledged_in(call)) for call in calls if call.delivered)
+        arrivals: dict[int, float] = {}  # by index
         highest = 0
-        for call in calls:
-            while replies and replies[-1][0] < call.sent.number:
-                highest = max(highest, replies.pop()[1])
-            if highest and instance.term.at(call.sent) == term:
-                yield by_key(track.at(call.sent)).get(peer) == highest
+        for time, index in replies:
+            if index > highest:
+                highest = index
+                arrivals[index] = time
+        periods = itertools.pairwise([*arrivals.values(), instance.end])
+        for index, (start, end) in zip(arrivals, periods, strict=True):
+            moment = min(start + SETTLING_TIME, end, instance.end)
+            if moment >= start + MIN_REST and instance.term.at_time(moment) == term:
+                yield index, by_key(track.at_time(moment)).get(peer)
 
 
 def is_by_server(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -114,11 +132,18 @@ def is_by_server(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 
 def has_committed_entries(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """A leader's log reaches as far as its requests say that it has committed, unlike a part of the log."""
+    """A leader's log reaches as far as the leader has committed or applied, unlike a part of the log."""
     for call in instance.sent:
         log = track.at(call.sent)
         if log and call.kind == "append" and instance.term.at(call.sent) == call.term:
             yield log.last >= min(call.commit, call.last)
+    server = instance.history.servers[instance.me]
+    # A wrong Snapshot can remove entries that are already on their way to applyCh.
+    until = min([instance.end, *(snapshot.time for snapshot in server.made_snapshots)])
+    for applied in server.applied_in(instance.owner.incarnation):
+        log = track.at(applied)
+        if log and applied.time < until and instance.term.at(applied) in instance.led:
+            yield log.last >= applied.index
 
 
 def has_snapshots(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -132,6 +157,8 @@ OF_TERM = Comparison(has_had_terms), Comparison(has_terms, MANY), Comparison(is_
 OF_VOTE = (Comparison(has_votes),)
 OF_COMMIT = Comparison(has_commits, MANY), Comparison(has_had_commits), Comparison(is_number, 1)
 OF_MATCH = Comparison(has_acknowledgements, MANY), Comparison(is_by_server, 1)
+OF_PAPERS_MATCH = Comparison(counts_like_acknowledgements, MANY), Comparison(is_by_server, 1)
+"""A wrong matchIndex can be wrong after most replies. So with this very name, it only has to count in the same way."""
 OF_LOG = (Comparison(has_committed_entries, 1),)
 OF_SNAPSHOT = (Comparison(has_snapshots, 1),)
 

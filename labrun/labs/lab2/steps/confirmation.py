@@ -16,7 +16,7 @@ from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.log_indices import log_tracks
 from labrun.labs.lab2.steps.named_fields import RecordedFields
 from labrun.labs.lab2.variables import Variables
-from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name
+from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name, has_best_name
 from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
 from labwatch.messages import plainly
@@ -49,6 +49,7 @@ class Reading:
         self.instances = [Instance(state, history, self.variables, owner) for owner in owners]
         for instance in self.instances:
             instance.others = self.instances
+        self._candidates["term"].sort(key=self._fit_as_term, reverse=True)
         if self._confirm("term", self._as_term):
             self._confirm_others()
         else:
@@ -115,12 +116,15 @@ class Reading:
 
     def _as_match(self, field: Variable) -> Verdict:
         tracks = self._index_tracks(field, self._numbering(field, agreement.OF_MATCH, "prevlogindex"))
-        return agrees(tracks, agreement.OF_MATCH), tracks
+        comparisons = agreement.OF_PAPERS_MATCH if has_best_name(field, "match") else agreement.OF_MATCH
+        return agrees(tracks, comparisons), tracks
 
     def _as_log(self, field: Variable) -> Verdict:
         if not any(call.entries and call.yes for call in self.history.calls_of("append")):
             return None, {}
         tracks = log_tracks(self.instances, field, self._candidates["base"])
+        if tracks is None:
+            return None, {}
         return bool(tracks) and agrees(tracks, agreement.OF_LOG), tracks
 
     def _tracks(self, field: Variable, read: Callable[[Value], Value] = lambda value: value) -> Tracks:
@@ -170,12 +174,17 @@ class Reading:
     def _may_be_term(self, field: Variable) -> bool:
         """Whether a field fits as well as the confirmed term. A counter of elections fits only at the candidates."""
         verdict, tracks = self._as_term(field)
-        confirmed = {instance: instance.term for instance in self.instances}
-        for compare in (agreement.has_terms, agreement.has_had_terms_of_votes):
-            comparison = Comparison(compare)
-            if sum(comparison.results(tracks)) < comparison.least * sum(comparison.results(confirmed)):
-                return False
-        return bool(verdict)
+        current = Comparison(agreement.has_terms)
+        least = current.least * sum(current.results(self._tracks(self.variables["term"])))
+        if not verdict or sum(current.results(tracks)) < least:
+            return False
+        return self._fit_as_term(field) >= self._fit_as_term(self.variables["term"])
+
+    def _fit_as_term(self, field: Variable) -> int:
+        """Count the terms in a server's messages that the field has had."""
+        tracks = self._tracks(field)
+        comparisons = Comparison(agreement.has_had_terms), Comparison(agreement.has_had_terms_of_votes)
+        return sum(sum(comparison.results(tracks)) for comparison in comparisons)
 
     def _may_be_vote(self, field: Variable) -> bool:
         """Whether a field has the votes, and no server at first. If only server 0 gets votes, any 0 has them."""

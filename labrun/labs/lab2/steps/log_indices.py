@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.variables.log_layout import find_log
+from labrun.labs.lab2.variables.names import is_name_of_index
 from labwatch.findings.state_index import concerns
 from labwatch.findings.track import Track
 from labwatch.source.code import Variable
@@ -51,11 +52,11 @@ class Growth(NamedTuple):
 
 def log_tracks(
     instances: Sequence[Instance], field: Variable, offsets: Sequence[Variable]
-) -> dict[Instance, Track[Log | None]]:
+) -> dict[Instance, Track[Log | None]] | None:
     """Return each instance's track of a field as its log, or {} if the messages do not confirm that.
 
     `offsets` are the fields that may say where a trimmed log begins. If the messages confirm no numbering for a trimmed
-    log, the tracks end before the trial's first snapshot.
+    log, the tracks end before the trial's first snapshot. The result is None if no request has come before that.
     """
     state, history = instances[0].state, instances[0].history
     changes = [change for change in state.in_order if concerns(change, field)]
@@ -75,6 +76,8 @@ def log_tracks(
     else:  # after a mistake, a log may be too long, so only the first request to each server counts
         numbering = Numbering()
         growths = list({g.instance.me: g for g in reversed(growths) if g.change.time < until}.values())
+        if not growths:
+            return None
     shifts = _shifts(numbering, growths)
     shift = shifts.pop() if len(shifts) == 1 else None
     if shift is None or not all(_has_term_in(growth, term_part) for growth in growths):
@@ -168,7 +171,10 @@ def _numberings(log: Value, offsets: Sequence[Variable]) -> Iterator[Numbering]:
         yield Numbering()
     yield from (Numbering(offset=field) for field in offsets)
     last = (_items(log) or [None])[-1]
-    yield from (Numbering(index_part=part) for part, value in parts_of(last).items() if type(value) is int)
+    for part in parts_of(last):
+        name = part.value if isinstance(part, Key) else part
+        if is_name_of_index(str(name)):
+            yield Numbering(index_part=part)
 
 
 def _shifts(numbering: Numbering, growths: Sequence[Growth]) -> set[int | None]:

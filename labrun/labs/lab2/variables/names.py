@@ -48,3 +48,8 @@ def has_usual_name(field: Variable, name: Name) -> bool:
 
 def has_best_name(field: Variable, name: Name) -> bool:
     return name in BEST_NAMES and plainly(field[-1]) == plainly(BEST_NAMES[name])
+
+
+def is_name_of_index(name: str) -> bool:
+    """Whether this is a usual name for the part of a log entry that has its index."""
+    return re.fullmatch(f"(log|entry|command)?{_INDEX}", plainly(name)) is not None

@@ -1,0 +1,147 @@
+"""Tests that invariants judge only named fields that agree with the messages, and that they accept safe designs."""
+
+import pytest
+
+from labrun.trials.inspection import inspect_trial
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial, Window
+from support.solutions import solutions
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import Variation, write_raft
+
+SCENARIOS = """
+def roles(cfg):
+    cfg.one(1, 3, True)
+    leader = cfg.checkOneLeader()
+    return leader, (leader + 1) % 3, (leader + 2) % 3
+
+def TestRestart2C(make_config):
+    with make_config(3) as cfg:
+        for command in range(4):
+            cfg.one(command, 3, True)
+        for server in range(3):
+            cfg.start1(server)
+            cfg.connect(server)
+        cfg.one(4, 3, True)
+
+def TestSnapshot2D(make_config):
+    with make_config(3, snapshot=True) as cfg:
+        _, follower, _ = roles(cfg)
+        cfg.crash1(follower)
+        for command in range(2, 13):
+            cfg.one(command, 2, True)
+        cfg.start1(follower)
+        cfg.connect(follower)
+        cfg.one(13, 3, True)
+
+def TestOwnSnapshot2D(make_config):
+    with make_config(3, snapshot=True) as cfg:
+        leader, follower, _ = roles(cfg)
+        cfg.delays.hold_replies([follower], [leader])
+        cfg.rafts[follower].Snapshot(cfg.one(2, 3, True), b"state")
+        cfg.delays.stop_holding()
+        cfg.delays.lose()
+        cfg.one(3, 3, False)
+
+def TestOvertaking2B(make_config):
+    with make_config(3) as cfg:
+        leader, follower, _ = roles(cfg)
+        cfg.delays.hold_requests([leader], [follower])
+        cfg.rafts[leader].Start(2)
+        cfg.sleep(0.01)
+        cfg.delays.stop_holding()
+        cfg.delays.hold_replies([follower], [leader])
+        cfg.rafts[leader].Start(3)
+        cfg.sleep(0.01)
+        cfg.delays.release()
+        cfg.delays.stop_holding()
+        cfg.one(4, 3, False)
+
+def TestLeaderLeaves2A(make_config):
+    with make_config(3) as cfg:
+        cfg.sleep(5)
+        cfg.disconnect(cfg.checkOneLeader())
+        cfg.sleep(5)
+"""
+
+FORGOTTEN_VOTE = Variation("forgets its vote", last={"__init__": "self.votedFor = NOBODY"})
+SNAPSHOT_WITHOUT_TERM = Variation(
+    "sends no term with a snapshot",
+    methods="""
+        def InstallSnapshot(self, args, reply):
+            with self.mu:
+                self.install(args.LastIncludedIndex, args.LastIncludedTerm, args.Data)
+    """,
+    edits={
+        "InstallSnapshotArgs:\n    Term: int = 0\n": "InstallSnapshotArgs:\n",
+        "InstallSnapshotArgs(self.currentTerm, ": "InstallSnapshotArgs(",
+        "if self.still_leads(peer, args, reply):": "if self.role == LEADER:",
+    },
+)
+SPREAD_TIMEOUTS = Variation("waits for long", edits={"MIN_TIMEOUT, 2 * MIN_TIMEOUT": "1.6 + self.me, 1.7 + self.me"})
+
+
+def reads(field):
+    return Variation(f"reads {field}", last={"tick": f"str(self.{field})"})
+
+
+@pytest.fixture
+def inspect(tmp_path):
+    def run(test, names="", *more):
+        (tmp_path / "test_it.py").write_text(SCENARIOS)
+        raft = solutions(write_raft(tmp_path, [*more, *named(names.split())]))
+        trial = VirtualTrial(raft, tmp_path / "test_it.py", test, 1, print, paper=True, window=Window())
+        trial.run()
+        return inspect_trial(trial, LabTest())
+
+    return run
+
+
+@pytest.mark.parametrize("names", ["", "state-object currentTerm-as-epoch votedFor-as-my_vote log-class peer-objects"])
+def test_fields_with_usual_names_are_judged(inspect, names):
+    findings, unchecked = inspect("TestRestart2C", f"{names} unread-trace unread-elections", FORGOTTEN_VOTE)
+    assert [finding.kind for finding in findings] == ["vote not restored"]
+    assert unchecked == ()
+
+
+def test_one_line_names_the_fields_that_are_not_judged(inspect):
+    findings, unchecked = inspect("TestRestart2C", "votedFor-as-choice role-as-hat", FORGOTTEN_VOTE)
+    assert findings == ()
+    assert unchecked == (
+        "not checked: wrong steps with votedFor and role, because the lab has found no field with a usual name; "
+        "use votedFor and role",
+    )
+
+
+@pytest.mark.parametrize(
+    ("test", "names", "words"),
+    [
+        ("TestRestart2C", "unread-term currentTerm-as-era", "all wrong steps"),
+        ("TestRestart2C", "ticks commitIndex-as-watermark", "use commitIndex"),
+        ("TestRestart2C", "unread-logs unread-entries log-as-ledger", "use log"),
+        ("TestRestart2C", "committed-is-a-length", "your field committed"),
+        ("TestRestart2C", "matched-is-a-length", "your field matched"),
+        ("TestRestart2C", "log-in-two-parts heartbeat-rpc", "your field log"),
+        ("TestSnapshot2D", "base-as-floor", "use lastIncludedIndex"),
+    ],
+)
+def test_doubtful_field_is_left_out_with_a_line(inspect, test, names, words):
+    findings, [line] = inspect(test, names)
+    assert findings == ()
+    assert words in line
+
+
+@pytest.mark.parametrize(
+    ("test", "names", "more"),
+    [
+        ("TestRestart2C", "unread-vote votedFor-as-choice", [reads("vote")]),
+        ("TestRestart2C", "unread-entries log-as-ledger", [reads("entries")]),
+        ("TestLeaderLeaves2A", "prevote-phase", []),
+        ("TestSnapshot2D", "", [SNAPSHOT_WITHOUT_TERM]),
+        ("TestOwnSnapshot2D", "", []),
+        ("TestOvertaking2B", "pipelining buffered-requests", []),
+        ("TestLeaderLeaves2A", "loyal-until-timeout", [SPREAD_TIMEOUTS]),
+    ],
+)
+def test_safe_design_is_not_accused(inspect, test, names, more):
+    assert inspect(test, names, *more).findings == ()
