@@ -13,7 +13,7 @@ import pytest
 from conftest import REPOSITORY
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
-from tools.mutation import false_alarms, measurement, steps, varied_sample
+from tools.mutation import measurement, steps, varied_sample
 from tools.mutation.judgements import read_judgements
 from tools.mutation.results import Results
 from tools.mutation.steps import Finding
@@ -224,21 +224,6 @@ def test_command_writes_a_varied_raft_with_a_change(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_command_hunts_in_correct_rafts(tmp_path: Path) -> None:
-    status, output = run_tool(".false_alarms", "--only=names|joins", "--hunt=4x", "--results", tmp_path)
-    assert (status, output.splitlines()[-1]) == (0, "2 of 2 Rafts passed without a warning"), output
-
-
-@pytest.mark.slow
 def test_command_measures_the_reached_situations() -> None:
     status, output = run_tool(".reach", "--only=by_flag", "--situations=many terms|hear nothing from", "--tries=10")
     assert (status, output.splitlines()[-1].split(" | ")[1:4]) == (0, ["1 of 1", "100 %", "2"]), output
-
-
-def test_false_alarm_is_stored_and_shown_with_its_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    subject, amount = varied(SOLUTIONS / "broken/misspells_method.py", None), steps.Amount(scenarios=20)
-    finding = false_alarms.hunt_once(subject, 1, amount, tmp_path)
-    assert finding.step == "hunt"
-    assert f"misspells_method.py --hunt {finding.scenarios}x --seed 1" in false_alarms.describe(subject, finding, 1)
-    monkeypatch.delattr(false_alarms, "hunt_unchanged")
-    assert false_alarms.hunt_once(subject, 1, amount, tmp_path) == finding

@@ -11,7 +11,6 @@
     variations       other names (renaming), times (retiming) or designs (redesigning) for a Raft
     variation_check  whether a variation has its effect on a Raft
     varied_sample    a command: the share of a fixed sample of changes that is caught under each variation
-    false_alarms     a command: hunts in all correct Rafts
     reach            a command: the share of situations that hunts reach in each correct Raft
     arguments        types of the commands' arguments
 

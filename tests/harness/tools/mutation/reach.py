@@ -14,18 +14,23 @@ import argparse
 import re
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from random import Random
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun import HOME
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.rounds import FIRST_TRIES
 from labrun.trials.world_trial import no_output
 
 from .arguments import regex
-from .false_alarms import LAST_PARTS, correct_rafts
 from .report import markdown
-from .subject import Subject
+from .subject import SHIPPED, Subject
+from .variations import VARIATIONS
+
+SOLUTIONS = HOME / "tests/harness/staff/solutions"
+CORRECT = ("styles/*.py", "right/[!_]*.py", "plain/[!_]*.py")
+LAST_PARTS = {"joins_its_rounds": "2A", "group_commit": "2C", "unchanged": "2C"}  # of the Rafts without snapshots
 
 
 @dataclass
@@ -48,6 +53,14 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--tries", type=int, default=FIRST_TRIES, help=f"of each pattern, at most (default: {FIRST_TRIES})")
     add("--seed", type=int, default=1, help="of the scenarios (default: 1)")
     return parser.parse_args(argv)
+
+
+def correct_rafts() -> Iterator[Subject]:
+    reference = Subject.find(str(SHIPPED), is_service=False)
+    yield reference
+    yield from (replace(reference, variation=variation) for variation in VARIATIONS.values())
+    for pattern in CORRECT:
+        yield from (Subject.find(str(file), is_service=False) for file in sorted(SOLUTIONS.glob(pattern)))
 
 
 def measure(target: Target, situations: re.Pattern[str], tries: int, seed: int) -> Reach:

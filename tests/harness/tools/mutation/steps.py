@@ -143,12 +143,6 @@ def run_hunt(
         return in_fork(_hunt(copy, parts, seed, amount, explain=explain))[0]
 
 
-def hunt_unchanged(subject: Subject, parts: list[str], seed: int, amount: Amount) -> Finding:
-    """Hunt in a solution without a change. The parts share the `amount`."""
-    with subject.copy({}) as copy:
-        return in_fork(_hunt(copy, parts, seed, amount))[0]
-
-
 def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baseline]:
     return (baseline for baseline in baselines if (mutant.file, mutant.change.line) in baseline.lines)
 

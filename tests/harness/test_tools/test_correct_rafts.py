@@ -1,0 +1,60 @@
+"""Tests that generated Rafts pass in every mode without a finding, and that the generator notices one."""
+
+import itertools
+
+import pytest
+
+from support.course.sandboxed import needs_sandbox
+from tools.correct_rafts import __main__ as command
+from tools.correct_rafts.generator import VARIATIONS, draw, is_available
+from tools.correct_rafts.modes import USUAL_MODES, Run, shrink
+from tools.correct_rafts.variation import MAIN_FILE, PLAIN, Variation, files_of
+
+SEEDS = range(1, 5)
+LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.persist()": "args.CandidateId"})
+STRAY_TRACEBACK = Variation("stray-traceback", imports="import atexit", top="atexit.register(lambda: 1 / 0)")
+
+
+@pytest.mark.slow_except("sim-3", "race-4", "hunt-1")
+@pytest.mark.parametrize(("mode", "seed"), list(itertools.product(USUAL_MODES, SEEDS)))
+def test_generated_raft_has_no_fault(mode, seed):
+    faults = Run(mode, seed).faults(draw(seed))
+    assert faults == [], f"shrink it: python -m tests.harness.tools.correct_rafts --first {seed} --seeds 1"
+
+
+@pytest.mark.slow
+@needs_sandbox
+def test_generated_raft_gets_all_points():
+    assert Run("sandbox", 6).faults(draw(6)) == []
+
+
+def test_each_variation_is_drawn_and_changes_the_raft():
+    drawn = {variation for seed in range(200) for variation in draw(seed)}
+    assert drawn == set(filter(is_available, VARIATIONS.values()))
+    assert [variation for variation in drawn if files_of([variation])[MAIN_FILE] == PLAIN] == []
+
+
+def test_variations_combine():
+    for seed in range(50):
+        compile(files_of(draw(seed))[MAIN_FILE], f"seed {seed}", "exec")
+
+
+@pytest.mark.parametrize("causes", [set(), {0}, {3, 11}, {1, 2, 12}])
+def test_fault_shrinks_to_its_causes(causes):
+    assert shrink(range(13), causes.issubset) == sorted(causes)
+
+
+@pytest.mark.slow
+def test_command_shows_a_finding_with_its_cause(monkeypatch, capsys):
+    monkeypatch.setitem(VARIATIONS, LATE_SAVE.name, LATE_SAVE)
+    arguments = ["--first=2", "--seeds=1", "--modes=hunt", "--scenarios=1", "--with", "ticks", "late-save"]
+    assert command.main(arguments) == 1
+    output = capsys.readouterr().out
+    assert "wrong step at myraft.py" in output
+    assert "--with late-save\n" in output
+
+
+@pytest.mark.slow
+def test_stray_traceback_is_a_fault():
+    [fault] = Run("real", 1).faults([STRAY_TRACEBACK])
+    assert "ZeroDivisionError" in fault
