@@ -51,6 +51,9 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 }
 """The families that may follow from each finding of a family."""
 
+STRICT = "this rule is stricter than safety"
+"""A remark for a rule that the protocol requires, although a server can break it without a wrong result."""
+
 FLOOD = "flood"
 """The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
 

@@ -7,9 +7,6 @@ from dataclasses import replace
 from labwatch import journal as j
 from labwatch.findings.finding import HINT, WARNING, WRONG_STEP, Certainty, Finding
 
-STRICT = "this rule is stricter than safety"
-"""Follows the citation of a rule that the paper requires, although a server can break it and lose no entry."""
-
 NEWEST_RULES = frozenset({"commits an unsaved entry", "refusal without the term"})
 """The extended rules that count only with "all", so that a policy with "count" keeps its points. Add each new one."""
 

@@ -85,15 +85,17 @@ def has_roles(roles: Roles, instance: Instance, track: Track[Any]) -> Iterator[b
         yield answer.leads == (track.at(answer) == roles.leader)
 
 
-def has_had_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has had each new LeaderCommit."""
+def has_reached_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """The field has reached each new LeaderCommit. A leader may send less, such as the receiver's matchIndex."""
     firsts = {call.commit: call.sent for call in reversed(instance.sent) if call.commit > 0}
-    return (commit in track.until(sent) for commit, sent in firsts.items())
+    return (commit <= max(track.until(sent)) for commit, sent in firsts.items())
 
 
 def has_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field still has LeaderCommit when a request leaves, unlike a length or a counter."""
-    return (call.commit == track.at(call.sent) for call in instance.sent if call.commit > 0)
+    """The field has each LeaderCommit when one of the requests with it leaves, unlike a length or a counter."""
+    requests = [call for call in instance.sent if call.commit > 0]
+    matched = {call.commit for call in requests if call.commit == track.at(call.sent)}
+    return (commit in matched for commit in {call.commit for call in requests})
 
 
 def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -155,7 +157,7 @@ def has_snapshots(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 
 OF_TERM = Comparison(has_had_terms), Comparison(has_terms, MANY), Comparison(is_number, 1)
 OF_VOTE = (Comparison(has_votes),)
-OF_COMMIT = Comparison(has_commits, MANY), Comparison(has_had_commits), Comparison(is_number, 1)
+OF_COMMIT = Comparison(has_commits, MANY), Comparison(is_number, 1), Comparison(has_reached_commits)
 OF_MATCH = Comparison(has_acknowledgements, MANY), Comparison(is_by_server, 1)
 OF_PAPERS_MATCH = Comparison(counts_like_acknowledgements, MANY), Comparison(is_by_server, 1)
 """A wrong matchIndex can be wrong after most replies. So with this very name, it only has to count in the same way."""

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labrun.labs.lab2.rules.findings import STRICT
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Exchange, Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch import journal as j
+from labwatch.findings.finding import STRICT
 from labwatch.state.recording import Change, Decision
 
 LEADS_ON = "leads on in a newer term"

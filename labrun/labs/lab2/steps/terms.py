@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.rules.findings import STRICT
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
 from labrun.labs.lab2.steps.wrong_step import WrongStep
 from labwatch import journal as j
+from labwatch.findings.finding import STRICT
 from labwatch.findings.state_index import MAX_STEP, Step, concerns
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT

@@ -60,6 +60,8 @@ def TestOvertaking2B(make_config):
 def TestLeaderLeaves2A(make_config):
     with make_config(3) as cfg:
         cfg.sleep(5)
+        for _ in range(20):
+            cfg.checkTerms()
         cfg.disconnect(cfg.checkOneLeader())
         cfg.sleep(5)
 """
