@@ -30,10 +30,13 @@ What callers may rely on:
   tuple, dict, set, and dataclasses that were passed to `Register`. So does a list, dict or tuple that is encoded on its
   own, such as a log of tuples, if it has only these types and is decoded as `list`, `dict`, `tuple` or `Any`.
 - Any other class, such as an Enum, must be named: `Decode(list[Status])`. With a bare `list`, the elements arrive as
-  plain values, and a `LabgobWarning` names the type to write. It does not increment `errorCount`. Only `Decode` can
-  warn of this, not `decode`, and only for a value of less than 1 MB.
-- A container arrives as the type that its annotation names: a `Counter` in a field typed `dict` as a dict, and a tuple
-  in a field typed `list` or `Sequence` as a list.
+  plain values, and a `LabgobWarning` names the type to write, if one type fits all elements. Only `Decode` can warn of
+  this, not `decode`, and only for a value of less than 1 MB. `Decode` also warns if a dataclass has none of the fields
+  that were encoded, as when values are decoded in the wrong order.
+- A value arrives as the type that its field names. If it is not equal then, a `LabgobWarning` names the field: for an
+  Enum in a field typed `str`, a tuple in a field typed `list`, or a dataclass in the place of another. An equal value
+  gets no warning, such as a `Counter` that arrives as a dict, or a `StrEnum` as a str. Neither does a tuple in a field
+  typed `Sequence`, which arrives as a list. Warnings about changed values do not increment `errorCount`.
 - A value that cannot be encoded or decoded raises `LabgobError`, which names the type and the field (`$.Term`). Reading
   past the end of the data raises it, too.
 - Decoding never runs code that the data chooses.
@@ -68,10 +71,11 @@ from labgob.annotations import (  # noqa: F401 - earlier releases offer all of t
     without_names,
     without_none,
 )
+from labgob.decode_check import check_decoded
 from labgob.error_messages import describe_undecodable, describe_unencodable
-from labgob.errors import LabgobError, LabgobWarning, warn_of_change
-from labgob.headers import checksum, read_header, write_header, written_types
-from labgob.packing import ZERO_TYPES, encoder, lost_type, pack_alone, register, registered, struct_packer
+from labgob.errors import LabgobError, LabgobWarning
+from labgob.headers import read_header, write_header, written_type
+from labgob.packing import ZERO_TYPES, encoder, pack_alone, pack_saved, register, registered, struct_packer
 from labgob.unpacking import (
     UNDECODABLE,
     convert,
@@ -82,7 +86,6 @@ from labgob.unpacking import (
     struct_filler,
     zero,
 )
-from labgob.value_types import ValueType, is_bare
 
 __all__ = [
     "LabDecoder",
@@ -106,6 +109,7 @@ __all__ = [
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
+_UNENCODABLE = (KeyError, TypeError, ValueError, OverflowError, RecursionError)  # KeyError: a field was deleted
 
 errorCount = 0
 """How many mistakes were noticed in this process so far, including those without a warning."""
@@ -137,8 +141,14 @@ class LabEncoder:
 
     def Encode(self, value: Any) -> None:
         """Append `value`. If it cannot be encoded, write nothing and raise LabgobError."""
-        data = encode(value)
-        self._w.write(write_header(len(data), lost_type(value)) + data)
+        try:
+            packed, lost_type = pack_saved(value)
+            data = encoder.encode(packed)
+        except _UNENCODABLE as e:
+            raise LabgobError(describe_unencodable(value, e)) from None
+        if on_encode is not None:
+            on_encode(value, len(data))
+        self._w.write(write_header(len(data), lost_type) + data)
 
 
 class LabDecoder:
@@ -165,15 +175,15 @@ class LabDecoder:
         if len(header) < 4 or len(data) < length:
             raise LabgobError(f"labgob: no more data where {name_of(target)} was to be decoded")
         if dataclasses.is_dataclass(target) and not isinstance(target, type):
-            return fill(data, target)
+            check_decoded(fill(data, target), type(target), data, of_type)
+            return target
         try:
             value = decode(data, target)
         except LabgobError as e:
-            written = f"; the value was encoded as `{written_types[of_type]}`" if of_type in written_types else ""
-            raise LabgobError(f"{e}{written}") from None
-        if of_type and is_bare(target) and checksum(got := ValueType(value).annotation) != of_type:
-            advice = f"write `d.Decode({written_types[of_type]})`" if of_type in written_types else "pass its full type"
-            warn_of_change(f"Decode({name_of(target)}) returns `{got}`, but another type was encoded: {advice}")
+            if written := written_type(of_type):
+                raise LabgobError(f"{e}; the value was encoded as `{written.annotation}`") from None
+            raise
+        check_decoded(value, target, data, of_type)
         if registered and type(value) in (list, tuple, dict) and dataclass_in(target) is None:
             for cls in _classes_in(value).intersection(registered.values()):
                 _allow_use_as_dict(cls)
@@ -210,7 +220,7 @@ def encode(value: Any) -> bytes:
         data = encoder.encode(
             struct_packer(kind).pack(value) if hasattr(kind, "__dataclass_fields__") else pack_alone(value)
         )
-    except (KeyError, TypeError, ValueError, OverflowError, RecursionError) as e:  # KeyError: a field was deleted
+    except _UNENCODABLE as e:
         raise LabgobError(describe_unencodable(value, e)) from None
     if on_encode is not None:
         on_encode(value, len(data))

@@ -25,8 +25,10 @@ def describe_unencodable(value: Any, error: Exception) -> str:
     elif annotation is list:
         problem = f"contains {name_of(type(part))}: write `list[{type(part).__name__}]`, not `list`"
     elif isinstance(part, (enum.Enum, *CONTAINERS)) and isinstance(error, TypeError):
-        written = type(part).__name__ if isinstance(part, enum.Enum) else ValueType(part).annotation
-        problem = f"holds {name_of(type(part))}, which its field's type must name: write `{written}` there"
+        advice = type(part).__name__ if isinstance(part, enum.Enum) else ValueType(part).advice
+        problem = f"holds {name_of(type(part))}, which its field's type must name"
+        if advice:
+            problem += f": write `{advice}` there"
     return f"labgob: cannot encode {name_of(type(value))}: {path} {problem}"
 
 

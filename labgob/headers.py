@@ -8,22 +8,31 @@ from __future__ import annotations
 
 import zlib
 
+from labgob.value_types import Description
+
 _LENGTH_BITS = 20  # a longer value has no checksum
 _HAS_CHECKSUM = 1 << 11  # the highest of the other bits
 
-written_types: dict[int, str] = {}
-"""The annotations of the values that this process has written, by their checksums. Only messages use them."""
+written_types: dict[int, dict[str, str]] = {}
+"""By checksum: the annotations of the values that this process has written, with their advice. For messages only."""
+
+
+def written_type(of_type: int) -> Description | None:
+    """Return the type with this checksum, or None if this process has written no such type, or several."""
+    candidates = list(written_types.get(of_type, {}).items())
+    return Description(*candidates[0]) if len(candidates) == 1 else None
 
 
 def checksum(annotation: str) -> int:
     return _HAS_CHECKSUM | zlib.crc32(annotation.encode()) % _HAS_CHECKSUM
 
 
-def write_header(length: int, annotation: str) -> bytes:
-    """Return the header of a value. `annotation` is "" if the data tells the value's type."""
-    of_type = checksum(annotation) if annotation and length < 1 << _LENGTH_BITS else 0
-    if of_type:
-        written_types[of_type] = annotation
+def write_header(length: int, lost_type: Description | None) -> bytes:
+    """Return the header of a value. `lost_type` is None if the data tells the value's type."""
+    of_type = 0
+    if lost_type and length < 1 << _LENGTH_BITS:
+        of_type = checksum(lost_type.annotation)
+        written_types.setdefault(of_type, {})[lost_type.annotation] = lost_type.advice
     return (of_type << _LENGTH_BITS | length).to_bytes(4, "big")
 
 

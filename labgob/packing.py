@@ -10,10 +10,11 @@ from __future__ import annotations
 import copy
 import dataclasses
 import functools
+import operator
 import types
 import typing
-from collections import abc
 from collections.abc import Callable
+from itertools import chain
 from typing import Any
 
 import msgspec
@@ -21,19 +22,20 @@ from msgspec.msgpack import Ext
 
 from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, name_of, without_names, without_none
 from labgob.errors import LabgobWarning, warn, warn_of_change
+from labgob.field_check import OPEN_TYPES, field_check, warn_of_field
 from labgob.long_lists import BlockCache
-from labgob.value_types import CONTAINERS, ValueType, base_of, is_bare
+from labgob.value_types import CONTAINERS, SCALARS, Description, ValueType, base_of, describe, is_bare
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
 ZERO_TYPES = (bool, int, float, str, bytes, list, tuple, dict, set, frozenset, type(None))
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
-_SCALARS = _PLAIN | {int}
 _ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
 TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
 
-Field: typing.TypeAlias = "tuple[str, type | None, Callable[[Any], Any] | None]"
-"""A field to send: its name, the type of its default if that is a zero value, and its packer."""
+Field: typing.TypeAlias = "tuple[str, type | None, type | None, Callable[[Any], Any]]"
+"""A field to send: its name, the type of its default if that is a zero value, a class that it sends as it is,
+and its packer for all other values."""
 
 registered: dict[str, type] = {}
 """The dataclasses that a field typed `Any` may hold, by the names under which they travel."""
@@ -76,20 +78,17 @@ class StructPacker:
 
         A cached_property would slow down every access to this object, and so the packing of a log.
         """
-        hints = field_types(self.T)
         defaults = {
             f.name: f.default if f.default_factory is dataclasses.MISSING else f.default_factory()
             for f in dataclasses.fields(self.cls)
         }
         zero_types = {name: type(default) for name, default in defaults.items() if _is_zero(default)}
-        self._fields = [(name, zero_types.get(name), packer(hints[name])) for name in self.public]
+        self._fields = [(name, zero_types.get(name), *_field_packer(self.T, name)) for name in self.public]
         return self._fields
 
     def pack(self, value: Any) -> Any:
-        """Return the fields to send, by name. A value of another class is packed as such; the receiver checks it."""
+        """Return the fields to send, by name. A value of another class is packed as such; its field checks it."""
         if type(value) is not self.cls:
-            if isinstance(value, self.cls):
-                _warn_of_field(type(value).__name__, self.cls.__name__)
             return pack_value(value)
         held: Any = value.__dict__ if self._has_dict else ()
         if len(held) != self._length:
@@ -97,10 +96,10 @@ class StructPacker:
                 self._warn_if_undeclared(name)
             held = {name: getattr(value, name) for name in self.public}
         packed = {}
-        for name, zero_type, pack in self._fields or self._find_fields():
+        for name, zero_type, plain_type, pack in self._fields or self._find_fields():
             field = held[name]
             if field or type(field) is not zero_type:  # the exact type: False is sent if the default is 0
-                packed[name] = pack(field) if pack is not None else field
+                packed[name] = field if type(field) is plain_type else pack(field)
         return packed
 
     def _warn_if_undeclared(self, name: str) -> None:
@@ -119,6 +118,26 @@ class StructPacker:
             f"in RPC or persist/snapshot will break your Raft ({remedy})"
         )
         warn(LabgobWarning(message, "undeclared", self.cls.__name__, name))
+
+
+def _field_packer(T: Any, name: str) -> tuple[type | None, Callable[[Any], Any]]:
+    """Return a class that a field sends as it is, or None, and the function that packs and checks any value of it."""
+    check = field_check(T, name)
+    hint = without_none(field_types(T).get(name, Any))
+    pack = packer(hint)
+    pack_and_check = check.around(pack or same)
+    if pack is None:
+        return hint if isinstance(hint, type) else None, pack_and_check
+    if kind_of(hint) is not list:
+        return None, pack_and_check
+    item, *_ = typing.get_args(hint) or [Any]
+    pack_each = check.around_each(item, packer(item) or same)
+
+    def pack_list(value: Any) -> Any:
+        """The cache spares unchanged log entries the check, too."""
+        return block_cache.pack(pack_each, value) if type(value) is list else pack_and_check(value)
+
+    return None, pack_list
 
 
 def _warn_if_private(cls: type, names: list[str]) -> None:
@@ -144,7 +163,7 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
     """Return the function that packs values with this annotation, or None if msgspec can encode them as they are."""
     hint = without_names(without_none(without_names(hint)))  # each packer accepts None
     kind = kind_of(hint)
-    if kind in (Any, object, abc.Hashable):
+    if kind in OPEN_TYPES:
         return _pack_any
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         return struct_packer(hint).pack
@@ -164,43 +183,43 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
             return None
         if len(packers) == 1:
             return _array_packer(packers[0] or same)
-        return lambda value: (
-            [(p or same)(v) for p, v in zip(packers, value, strict=True)]
-            if isinstance(value, (tuple, list)) and len(value) == len(packers)
-            else value
-        )
+        return _row_packer([pack or same for pack in packers])
     if kind is dict:
-        return _dict_packer(hint, *typing.get_args(hint) or (Any, Any))
+        _, item = typing.get_args(hint) or (Any, Any)
+        return functools.partial(_pack_dict, packer(item))
     return None
 
 
-def _dict_packer(hint: Any, key: Any, item: Any) -> Callable[[Any], Any]:
-    pack_item, has_bare_keys = packer(item) or same, is_bare(key)
+def _row_packer(packers: list[Callable[[Any], Any]]) -> Callable[[Any], Any]:
+    """Return the function that packs a tuple of a fixed length, given the packer of each position."""
 
-    def pack_dict(value: Any) -> Any:
-        if not isinstance(value, dict):
-            return value
-        has_odd_keys = has_bare_keys and not _SCALARS.issuperset(map(type, value))
-        if has_odd_keys and set(map(base_of, ValueType(tuple(value)).classes)) - _SCALARS != {tuple}:
-            _warn_of_field(ValueType(value).annotation, name_of(hint))
-        return {k: pack_item(v) for k, v in value.items()}
+    def pack_row(value: Any) -> Any:
+        if isinstance(value, (tuple, list)) and len(value) == len(packers):
+            return [*map(operator.call, packers, value)]
+        return value
 
-    return pack_dict
+    return pack_row
+
+
+def _pack_dict(pack_item: Callable[[Any], Any] | None, value: Any) -> Any:
+    if not isinstance(value, dict):
+        return value
+    if pack_item is None:
+        return dict(value)
+    return {k: pack_item(v) for k, v in value.items()}
 
 
 def _pack_union(hint: Any, value: Any) -> Any:
     """Pack a value as its arm of a union demands."""
     for arm in typing.get_args(hint):
-        if kind_of(arm) in CONTAINERS and isinstance(value, kind_of(arm)):
+        kind = kind_of(arm)
+        accepted = (set, frozenset) if kind in (set, frozenset) else kind
+        if kind in CONTAINERS and isinstance(value, accepted):
             try:
                 return (packer(arm) or same)(value)
             except TypeError:  # earlier releases sent it, so this is no error
-                _warn_of_field(ValueType(value).annotation, name_of(hint))
+                warn_of_field(f"a field typed `{name_of(hint)}`", ValueType(value).annotation, value)
     return pack_value(value)
-
-
-def _warn_of_field(held: str, declared: str) -> None:
-    warn_of_change(f"a field typed `{declared}` holds `{held}`, which does not arrive equal: give it the type `{held}`")
 
 
 def _array_packer(pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
@@ -219,13 +238,18 @@ def _array_packer(pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
 
 def _pack_foreign(T: Any, value: Any) -> Any:
     """Pack the fields of a value for which `is_foreign` holds, in a copy, so that the options of its class apply."""
-    packers = [(name, pack) for name, pack in _item_packers(T).items() if pack is not same]
-    if not packers or type(value) is not (typing.get_origin(T) or T):
+    packers = _item_packers(T)
+    if type(value) is not (typing.get_origin(T) or T):
         return value
-    packed = copy.copy(value)
+    packed = value
     put = msgspec.structs.force_setattr if isinstance(value, msgspec.Struct) else object.__setattr__
-    for name, pack in packers:
-        put(packed, name, pack(getattr(value, name)))
+    for name, pack in packers.items():
+        field = getattr(value, name, None)
+        packed_field = pack(field)
+        if packed_field is not field:
+            if packed is value:
+                packed = copy.copy(value)
+            put(packed, name, packed_field)
     return packed
 
 
@@ -236,7 +260,7 @@ def _item_packers(T: Any) -> dict[str, Callable[[Any], Any]]:
     if of_attrs := [field.name for field in getattr(cls, "__attrs_attrs__", ())]:
         _warn_if_private(cls, of_attrs)
     names = of_attrs or getattr(cls, "_fields", hints)
-    return {name: packer(hints.get(name, Any)) or same for name in names}
+    return {name: _field_packer(T, name)[1] for name in names}
 
 
 def _pack_items(T: Any, value: Any) -> Any:
@@ -245,7 +269,7 @@ def _pack_items(T: Any, value: Any) -> Any:
     if isinstance(value, dict):
         return {k: packers.get(k, same)(v) for k, v in value.items()}
     if isinstance(value, (tuple, list)) and len(value) == len(packers):
-        return [pack(v) for pack, v in zip(packers.values(), value, strict=True)]
+        return [*map(operator.call, packers.values(), value)]
     return value
 
 
@@ -266,12 +290,41 @@ def pack_value(value: Any) -> Any:
         return {k: pack_value(v) for k, v in value.items()}
     if is_foreign(kind):
         return (packer(kind) or same)(value)
-    if base_of(kind) in CONTAINERS and any(map(_has_bare_field, ValueType(value).classes)):
-        try:  # msgspec encodes a subclass by itself, but would not send the types in such a field
+    if base_of(kind) in CONTAINERS:
+        return _pack_subclass(value)
+    return _pack_items(kind, value) if is_named_tuple(kind) else value
+
+
+def _pack_subclass(value: Any) -> Any:
+    """Pack a container such as a defaultdict. msgspec encodes it by itself, unless types must travel in a field."""
+    kind: Any = type(value)
+    classes = ValueType(value).classes.difference(SCALARS, CONTAINERS, [kind])
+    if any(map(_has_bare_field, classes)):
+        try:
             return pack_value(base_of(kind)(value))
         except TypeError as e:
             warn_of_change(f"a field inside a {kind.__name__} does not arrive equal ({e}): give it its full type")
-    return _pack_items(kind, value) if is_named_tuple(kind) else value
+    elif classes:
+        _check_fields([value])
+    return value
+
+
+def _check_fields(values: list[Any]) -> None:
+    """Check the fields of all dataclasses in values that are not packed."""
+    for cls in dict.fromkeys(map(type, values)):
+        if cls in SCALARS:
+            continue
+        instances: list[Any] = [value for value in values if type(value) is cls]
+        if dataclasses.is_dataclass(cls):
+            for field in dataclasses.fields(cls):
+                column = [getattr(instance, field.name, None) for instance in instances]
+                if not field.name.startswith("_"):
+                    field_check(cls, field.name).check_unpacked(column)
+                    _check_fields(column)
+        elif issubclass(cls, dict):
+            _check_fields(list(chain.from_iterable(map(dict.values, instances))))
+        elif issubclass(cls, _ARRAYS):
+            _check_fields(list(chain.from_iterable(instances)))
 
 
 def _has_bare_field(hint: Any, *outer: Any) -> bool:
@@ -284,13 +337,20 @@ def _has_bare_field(hint: Any, *outer: Any) -> bool:
     return any(map(is_bare, fields)) or any(_has_bare_field(part, *outer, hint) for part in inner)
 
 
-def lost_type(value: Any) -> str:
-    """Return the annotation of a value if its encoded form does not tell its classes, or else ""."""
-    if type(value) in _SCALARS:
-        return ""
-    found = ValueType(value)
-    unknown = found.classes.difference(_SCALARS, (list, tuple, dict, set), _registered_names)
-    return found.annotation if unknown or type(value) in _registered_names else ""
+def pack_saved(value: Any) -> tuple[Any, Description | None]:
+    """Pack a value for LabEncoder. Also return its type if the encoded form does not tell its classes, or else None."""
+    kind: Any = type(value)
+    if hasattr(kind, "__dataclass_fields__"):
+        return struct_packer(kind).pack(value), describe(value)
+    if kind in SCALARS:
+        return _pack_any(value), None
+    last: Any = type(value[-1]) if kind is list and value else None
+    if not (_is_unregistered_dataclass(last) or is_named_tuple(last)):  # the attempt would fail for such a log
+        try:  # success proves that no class is lost, so a log of tuples needs no second walk
+            return _pack_any(value), None
+        except TypeError:
+            pass
+    return pack_alone(value), describe(value)
 
 
 def pack_alone(value: Any) -> Any:

@@ -7,12 +7,12 @@ import enum
 import functools
 import threading
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from typing import Any
 
 import msgspec
 
-from labgob.annotations import field_types, kind_of, without_names
+from labgob.annotations import field_types, is_named_tuple, kind_of, name_of, without_names
 from labgob.errors import LabgobError, LabgobWarning, warn
 from labgob.packing import BIG_INT, DICT, SET, STRUCT, TUPLE, packer, registered, struct_packer
 from labgob.unsent_fields import complete, may_hold_dataclass
@@ -38,8 +38,11 @@ _creating_decoder = threading.Lock()
 def decoder(T: Any) -> Callable[[Any], Any]:
     """Return the function that decodes bytes as a new `T`. Warns about fields of `T` that are never sent."""
     packer(T)
-    with _creating_decoder:
-        decode = msgspec.msgpack.Decoder(T, ext_hook=_unpack_ext).decode
+    try:
+        decode = _new_decoder(T)
+    except TypeError:
+        _check_unions(T, set())
+        raise
 
     def decode_and_complete(data: Any) -> Any:
         value = decode(data)
@@ -47,6 +50,34 @@ def decoder(T: Any) -> Callable[[Any], Any]:
         return value
 
     return decode_and_complete if may_hold_dataclass(T) else decode
+
+
+def _new_decoder(T: Any) -> Callable[[Any], Any]:
+    with _creating_decoder:
+        return msgspec.msgpack.Decoder(T, ext_hook=_unpack_ext).decode
+
+
+def _check_unions(hint: Any, seen: set[Any]) -> None:
+    """Raise LabgobError for the innermost field with a union that msgspec refuses. Its own error names no field."""
+    hint = without_names(hint)
+    if not isinstance(hint, Hashable) or hint in seen:
+        return
+    seen.add(hint)
+    for argument in typing.get_args(hint):
+        _check_unions(argument, seen)
+    cls = kind_of(hint)
+    if not (hasattr(cls, "__dataclass_fields__") or is_named_tuple(cls)):
+        return
+    for name, field_type in field_types(hint).items():
+        _check_unions(field_type, seen)
+        try:
+            _new_decoder(field_type)
+        except TypeError as e:
+            if "union" in str(e).lower():
+                raise LabgobError(
+                    f"labgob: cannot decode {name_of(cls)}: its field {name} has the type `{name_of(field_type)}`, "
+                    "whose alternatives look alike when they are encoded: use one field for each alternative"
+                ) from None
 
 
 def convert(data: bytes, T: Any) -> Any:
@@ -89,7 +120,11 @@ class StructFiller:
     @functools.cached_property
     def decoders(self) -> dict[str, Callable[[Any], Any]]:
         hints = field_types(self.T)
-        return {name: decoder(hints[name]) for name in self.public}
+        try:
+            return {name: decoder(hints[name]) for name in self.public}
+        except TypeError:
+            _check_unions(self.T, set())
+            raise
 
     @functools.cached_property
     def required(self) -> list[tuple[str, Any]]:

@@ -2,49 +2,109 @@
 
 from __future__ import annotations
 
+import dataclasses
+import enum
 import functools
+import operator
 import typing
 from collections.abc import Collection
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
-from labgob.annotations import is_named_tuple, kind_of, without_names
+from labgob.annotations import is_foreign, is_named_tuple, kind_of, without_names
 
 CONTAINERS = (list, tuple, dict, set, frozenset)
+SCALARS = frozenset({type(None), bool, int, float, str, bytes})
+TEXT_MODULES = ("datetime", "decimal", "uuid")  # msgspec encodes their classes as text, and needs the type to decode it
 MAX_FIXED_LENGTH = 8  # of tuples whose positions get a type each
 
 
+class Description(NamedTuple):
+    """The type of some values."""
+
+    annotation: str  # exact; its checksum is part of saved data
+    advice: str  # a type that decodes these values and similar ones, or "" if none is known
+
+
 class ValueType:
-    """The annotation of a value, and the classes in it. It does not look into dataclasses, which have their own."""
+    """The Description of a value, and the classes in it. It does not look into dataclasses, which have their own."""
 
     def __init__(self, value: Any) -> None:
         self.classes: set[type] = set()
-        self.annotation = self._describe([value])
+        self.annotation, self.advice = self._describe([value], is_exact=True)
 
-    def _describe(self, values: Collection[Any]) -> str:
-        """Describe all values at one depth together, so that a long log needs no loop in Python."""
-        classes = set(map(type, values))
+    def _describe(self, values: Collection[Any], is_exact: bool = False) -> Description:
+        """Describe all values at one depth together, so that a long log needs no loop in Python.
+
+        Unless `is_exact`, the advice for plain values is `Any`: votedFor is an int in one save, and None in the next.
+        """
+        classes = frozenset(map(type, values))
         self.classes |= classes
-        kinds = {cls: base_of(cls) for cls in classes}
-        distinct, arms = set(kinds.values()), []
-        for kind in distinct:
-            if kind in CONTAINERS:
-                of_kind = values if len(distinct) == 1 else [v for v in values if kinds[type(v)] is kind]
-                arms.append(f"{kind.__name__}[{self._describe_items(kind, of_kind)}]")
+        kinds = set(map(base_of, classes))
+        arms = []
+        for kind in kinds:
+            if kind not in CONTAINERS:
+                arms.append(_describe_class(kind))
+            elif len(kinds) == 1:
+                arms.append(self._describe_containers(kind, values))
             else:
-                arms.append("None" if kind is type(None) else kind.__name__)
-        return " | ".join(sorted(arms)) or "Any"
+                arms.append(self._describe_containers(kind, [v for v in values if base_of(v.__class__) is kind]))
+        union = arms[0] if len(arms) == 1 else _describe_union(arms)
+        if classes <= SCALARS and not (is_exact and union.advice):
+            return Description(union.annotation, "Any")
+        return union
 
-    def _describe_items(self, kind: type, containers: Collection[Any]) -> str:
-        items = list(chain.from_iterable(containers))
+    def _describe_containers(self, kind: type, containers: Collection[Any]) -> Description:
+        annotations, advice = zip(*self._describe_items(kind, containers), strict=True)
+        annotation = f"{kind.__name__}[{', '.join(annotations)}]"
+        return Description(annotation, f"{kind.__name__}[{', '.join(advice)}]" if all(advice) else "")
+
+    def _describe_items(self, kind: type, containers: Collection[Any]) -> list[Description]:
+        items: list[Any] = []
+        for container in containers:
+            items += container
         if kind is dict:
-            return f"{self._describe(items)}, {self._describe(list(chain.from_iterable(map(dict.values, containers))))}"
+            values = list(chain.from_iterable(map(dict.values, containers)))
+            return [self._describe(items, is_exact=True), self._describe(values)]
         if kind is not tuple:
-            return self._describe(items)
+            return [self._describe(items)]
         length, *others = set(map(len, containers))
         if others or not 0 < length <= MAX_FIXED_LENGTH:
-            return f"{self._describe(items)}, ..."
-        return ", ".join(self._describe(items[position::length]) for position in range(length))
+            return [self._describe(items), Description("...", "...")]
+        return [self._describe(items[position::length]) for position in range(length)]
+
+
+def describe(value: Any) -> Description:
+    """Describe a value. A log whose entries have one class, which a Raft saves at each change, takes a quicker way."""
+    if type(value) is list and value:
+        cls: Any = type(value[0])
+        is_entry = hasattr(cls, "__dataclass_fields__") or is_named_tuple(cls)
+        if is_entry and operator.countOf(map(type, value), cls) == len(value):
+            annotation = f"list[{cls.__name__}]"
+            return Description(annotation, annotation)
+    value_type = ValueType(value)
+    return Description(value_type.annotation, value_type.advice)
+
+
+_NONE = Description("None", "None")
+
+
+@functools.lru_cache(maxsize=256)
+def _describe_class(cls: type) -> Description:
+    if cls is type(None):
+        return _NONE
+    has_fields = dataclasses.is_dataclass(cls) or is_named_tuple(cls) or is_foreign(cls)
+    is_simple = cls in SCALARS or issubclass(cls, enum.Enum) or cls.__module__ in TEXT_MODULES
+    return Description(cls.__name__, cls.__name__ if has_fields or is_simple else "")
+
+
+def _describe_union(arms: list[Description]) -> Description:
+    """Advise only `T | None`: msgspec refuses a union whose arms look alike when they are encoded."""
+    annotation = " | ".join(sorted(arm.annotation for arm in arms)) or "Any"
+    advice = [arm.advice for arm in arms if arm != _NONE]
+    if len(advice) == 1 and advice[0]:
+        return Description(annotation, f"{advice[0]} | None")
+    return Description(annotation, "")
 
 
 @functools.lru_cache(maxsize=256)

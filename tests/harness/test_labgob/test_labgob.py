@@ -416,7 +416,8 @@ def test_list_for_a_tuple_and_the_reverse_keep_the_types_of_their_elements() -> 
     labgob.Register(Op)
     log: Any = [[1, Op("x")], [2, (3, 4)]]
     pairs = [(1, Op("x")), (2, (3, 4))]
-    assert roundtrip(Sequences(tuple(log), log)) == Sequences(pairs, tuple(pairs))
+    with pytest.warns(labgob.LabgobWarning, match="does not arrive equal"):
+        assert roundtrip(Sequences(tuple(log), log)) == Sequences(pairs, tuple(pairs))
 
 
 class Entry(NamedTuple):

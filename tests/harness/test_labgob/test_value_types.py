@@ -3,14 +3,17 @@
 import enum
 import io
 import random
+import re
 import warnings
 from collections import Counter, OrderedDict, defaultdict
-from dataclasses import dataclass, field, make_dataclass
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from dataclasses import dataclass, field, is_dataclass, make_dataclass
+from typing import Any, Literal, NamedTuple
 
 import pytest
 
 import labgob
+from labgob.headers import written_types
 
 
 class Status(enum.Enum):
@@ -70,6 +73,7 @@ def draw(rng, depth):
 def round_trip(value, T):
     """Return the decoded value or None, and the error or the warnings."""
     labgob.Register(Registered)
+    written_types.clear()  # so many types would share checksums
     w = io.BytesIO()
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
@@ -104,6 +108,85 @@ def test_value_arrives_equal_or_labgob_names_a_type(place):
         back, said = round_trip(value, T)
         advice = ("write `", "give it the type `", "labgob.Register(", *(["encoded as `"] if place is alone else []))
         assert back == value or any(words in said for words in advice), (seed, value, bare, back, said)
+
+
+def in_named_tuple(value, T):
+    message = NamedTuple("Message", [("Field", T)])  # noqa: UP014
+    return message(value), message
+
+
+def in_defaultdict(value, T):
+    message, cls = in_field(value, T)
+    return defaultdict(int, k=message), dict[str, cls]
+
+
+def classes_of(value):
+    """Return the classes in a value. Those whose instances are equal, such as dict and Counter, count as one."""
+    if is_dataclass(value):
+        return type(value), classes_of(vars(value))
+    if isinstance(value, dict):
+        return dict, classes_of(list(value.items()))
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(classes_of, value))
+    return float if type(value) in (int, Level) else type(value)
+
+
+@pytest.mark.parametrize("place", [alone, in_field, in_union, in_named_tuple, in_defaultdict])
+def test_any_value_with_any_annotation_arrives_or_labgob_says_so_and_its_advice_works(place):
+    for seed in [*range(200), 1231]:  # the last has a set in a union with frozenset
+        rng = random.Random(seed)
+        drawn, _, hint = draw(rng, seed % 3)
+        if rng.random() < 0.3:
+            drawn, hint = [drawn, draw(rng, seed % 2)[0]], list
+        if place is not alone and rng.random() < 0.7:  # a caller of Decode may ask for another type on purpose
+            hint = rng.choice(draw(rng, seed % 3)[1:])
+        value, T = place(drawn, hint)
+        back, said = round_trip(value, T)
+        if not said:
+            assert (back, classes_of(back)) == (value, classes_of(value)), (seed, hint)
+        for advice in re.findall(r"(?:give it the type `|`d\.Decode\()(.*?)\)?`", said):
+            value, T = (in_field if place is in_union else place)(drawn, eval(advice))
+            assert round_trip(value, T) == (value, ""), (seed, advice)
+
+
+def test_advised_type_also_decodes_the_next_state():
+    assert round_trip((1, 2, [Shard()]), tuple)[1].endswith("`d.Decode(tuple[Any, Any, list[Shard]])`")
+    assert round_trip((2, None, []), tuple[Any, Any, list[Shard]]) == ((2, None, []), "")
+
+
+def test_changed_field_is_named_and_counts_as_no_mistake():
+    errors = labgob.errorCount
+    with pytest.warns(labgob.LabgobWarning, match="Message.Field holds `Status`") as caught:
+        labgob.encode(in_field([Status.SERVING], list[int])[0])
+    assert (caught[0].message.kind, labgob.errorCount) == ("changed", errors)
+
+
+@pytest.mark.parametrize(
+    ("value", "hint"),
+    [(1, float), (Level.HIGH, int), (bytearray(b"b"), bytes), ((1,), Sequence[int]), ("a", Literal["a"]), (None, None)],
+)
+def test_well_typed_field_gets_no_warning(value, hint):
+    assert round_trip(*in_field(value, hint))[1] == ""
+
+
+@pytest.mark.parametrize(
+    ("value", "target"), [(Registered(1), Shard), ({"k": "v"}, Shard()), ({1: [Registered(1)]}, dict[int, list[Shard]])]
+)
+def test_decoding_as_an_unrelated_dataclass_warns(value, target):
+    assert "Shard has none of the encoded fields" in round_trip(value, target)[1]
+
+
+def test_union_of_dataclasses_is_named_in_a_command_and_in_a_reply():
+    command, cls = in_field(Shard(), Shard | Registered | None)
+    labgob.RegisterName("with a union", cls)
+    assert "Message: its field Field has" in round_trip(Shard(Last=command), Shard)[1]
+    assert "Message: its field Field has" in round_trip(command, cls(None))[1]
+
+
+def test_saving_a_log_of_tuples_does_not_describe_it(monkeypatch):
+    monkeypatch.delattr("labgob.packing.describe")
+    state = {"term": 1, "log": [(1, Registered(2))] * 20}
+    assert round_trip(state, dict) == (state, "")
 
 
 @pytest.mark.parametrize(
