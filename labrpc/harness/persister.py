@@ -8,15 +8,21 @@ Use Save. SaveRaftState and SaveStateAndSnapshot are the methods of the lab unti
 
 from __future__ import annotations
 
+import io
 import threading
 from collections.abc import Callable
 
 __tracebackhide__ = True
 
-Buffer = bytes | bytearray | memoryview
+Buffer = bytes | bytearray | memoryview | io.BytesIO
 
 Observer = Callable[[bytes, bytes], None]
 """Called after each save, in the same thread, with the current state and snapshot."""
+
+
+def contents_of(buffer: Buffer) -> bytes:
+    """Return a copy of a buffer's bytes. `bytes` alone would read a BytesIO from its end, and give nothing."""
+    return buffer.getvalue() if isinstance(buffer, io.BytesIO) else bytes(buffer)
 
 
 class Persister:
@@ -45,12 +51,12 @@ class Persister:
 
         None means an empty snapshot. Once there is a snapshot, pass it to every save, or the save removes it.
         """
-        self.SaveStateAndSnapshot(raftstate, snapshot)
+        self.SaveStateAndSnapshot(contents_of(raftstate), snapshot and contents_of(snapshot))
 
     def SaveRaftState(self, state: Buffer) -> None:
         """Save the state. The snapshot does not change."""
         with self._mu:
-            self._raftstate = bytes(state)
+            self._raftstate = contents_of(state)
             saved = self._raftstate, self._snapshot
         if self._observer is not None:
             self._observer(*saved)
@@ -58,7 +64,7 @@ class Persister:
     def SaveStateAndSnapshot(self, state: Buffer, snapshot: Buffer | None) -> None:
         """Do the same as Save."""
         with self._mu:
-            saved = self._raftstate, self._snapshot = bytes(state), bytes(snapshot or b"")
+            saved = self._raftstate, self._snapshot = contents_of(state), contents_of(snapshot or b"")
         if self._observer is not None:
             self._observer(*saved)
 

@@ -1,5 +1,7 @@
 """Tests of Persister."""
 
+import io
+
 from labrpc.harness import Persister
 
 
@@ -17,3 +19,11 @@ def test_persister_copies_data_on_save_and_read() -> None:
     assert (copy.ReadRaftState(), copy.ReadSnapshot()) == (b"state", b"snapshot")
     copy.Save(b"", None)
     assert copy.SnapshotSize() == 0
+
+
+def test_persister_saves_the_contents_of_a_file_in_memory() -> None:
+    w = io.BytesIO()
+    w.write(b"state")
+    p = Persister()
+    p.Save(w, w)
+    assert (p.ReadRaftState(), p.ReadSnapshot()) == (b"state", b"state")
