@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from labgrade.sandbox.files import DEVICES, VisibleFiles
+from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles
 from labgrade.sandbox.process import Job
 
 ORIGINAL = "/submission"  # where bubblewrap shows the submission's folder, of which each process makes a copy
@@ -46,7 +46,9 @@ def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
     def tmpfs(path: str, size: int) -> list[str]:
         return [*(["--size", str(size)] if sized else []), "--tmpfs", path]
 
-    options = tmpfs("/tmp", job.limits.file_size)
+    options = ["--dir", "/dev"]
+    for path in TEMPORARY:
+        options += tmpfs(path, job.limits.file_size)
     for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (job.copy, job.writable))])):
         options += ["--dir", path]  # bubblewrap itself would create it with rights for root only
     for path in files.shown:
@@ -66,10 +68,11 @@ def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
 
 
 def shown_below_tmp(files: VisibleFiles) -> list[str]:
-    """Return the outermost shown paths below /tmp. A process that mounts a /tmp of its own must keep them."""
-    below = [path for path in files.shown if path.startswith("/tmp/") and os.path.exists(path)]
+    """Return the outermost shown paths in temporary folders. A process that mounts its own must keep them."""
+    folders = tuple(f"{folder}/" for folder in TEMPORARY)
+    below = [path for path in files.shown if path.startswith(folders) and os.path.exists(path)]
     return [path for path in below if _parents([path]).isdisjoint(below)]
 
 
 def _parents(paths: Iterable[str | Path]) -> set[str]:
-    return {str(parent) for path in paths for parent in Path(path).parents} - {"/", "/tmp"}
+    return {str(parent) for path in paths for parent in Path(path).parents} - {"/", "/dev", *TEMPORARY}

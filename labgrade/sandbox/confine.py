@@ -87,6 +87,7 @@ PR_SET_PDEATHSIG, PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS = 1, 22, 38
 CLONE_NEWNS = 0x20000
 MS_NOSUID, MS_NODEV, MS_BIND, MS_MOVE, MS_REC, MS_PRIVATE = 2, 4, 0x1000, 0x2000, 0x4000, 0x40000
 STAGE = "/stage"  # an empty folder in which a file system is prepared
+USER_NAME = "student"
 CAPABILITY_VERSION = 0x20080522
 
 
@@ -229,8 +230,48 @@ def confine(
         call("prctl", PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     if files:
         _hide_files(call, *files)
+        _use_unnamed_semaphores(call)
     if calls:
         _refuse_calls(call)
+    _name_user()
+
+
+def _name_user() -> None:
+    """Let Python find the process's user, who has no terminal and no entry in a readable /etc/passwd."""
+    import pwd
+
+    entry = pwd.struct_passwd((USER_NAME, "x", os.getuid(), os.getgid(), "", os.environ["HOME"], "/bin/sh"))
+    find_by_number = pwd.getpwuid
+    find_by_name = pwd.getpwnam
+    pwd.getpwuid = lambda uid: entry if uid == entry.pw_uid else find_by_number(uid)
+    pwd.getpwnam = lambda name: entry if name == USER_NAME else find_by_name(name)
+    os.getlogin = lambda: USER_NAME
+
+
+def _use_unnamed_semaphores(call: Any) -> None:
+    """Keep the locks of `multiprocessing` in the process's own memory, which its forked children share.
+
+    The C library keeps named semaphores in /dev/shm. Landlock closes this folder, because all processes see the same.
+    """
+    try:
+        module = __import__("_multiprocessing")
+        named = module.SemLock
+    except (ImportError, AttributeError):  # this Python has no semaphores outside the sandbox either
+        return
+    kept = []  # for ever: Python would close a semaphore as if it had a name
+
+    def create(_: type, kind: int, value: int, maxvalue: int, name: str, unlink: bool) -> Any:
+        import ctypes
+        import mmap
+
+        memory = mmap.mmap(-1, mmap.PAGESIZE)
+        address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
+        call("sem_init", address, 1, value)
+        semaphore = named._rebuild(address, kind, maxvalue, None)
+        kept.append((memory, semaphore))
+        return semaphore
+
+    vars(module)["SemLock"] = type("SemLock", (named,), {"__new__": create})
 
 
 def _refuse_to_open(hidden: list[str]) -> None:

@@ -13,7 +13,8 @@ from pathlib import Path
 from labgrade.sandbox.process import SandboxError
 
 SYSTEM = ("/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime")
-DEVICES = ("/dev/null", "/dev/zero", "/dev/urandom")
+DEVICES = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom")
+TEMPORARY = ("/tmp", "/dev/shm")  # in bubblewrap, each process has its own
 # The parts of an installation or an environment that Python needs. `python -m venv .` shares its folder with a course.
 PARTS_OF_PYTHON = ("bin", "lib", "lib64", "pyvenv.cfg", "share/zoneinfo")
 PYTHON_TIMEOUT = 20.0  # s for another interpreter to name its folders

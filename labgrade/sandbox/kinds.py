@@ -14,8 +14,8 @@ from typing import IO, Any, Literal, TypedDict, Unpack
 
 from labgrade.base.policy import Kind
 from labgrade.sandbox import bubblewrap
-from labgrade.sandbox.confine import STAGE
-from labgrade.sandbox.files import DEVICES, VisibleFiles, check_reachable
+from labgrade.sandbox.confine import STAGE, USER_NAME
+from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles, check_reachable
 from labgrade.sandbox.process import Job, Process, SandboxError, take_user
 from labrpc.harness.wording import listed, shown_path
 
@@ -108,6 +108,8 @@ class Sandbox:
         return {
             "PATH": "/usr/local/bin:/usr/bin:/bin",
             "HOME": home,
+            "USER": USER_NAME,
+            "LOGNAME": USER_NAME,
             "TMPDIR": home,
             "LANG": "C.UTF-8",
             "PYTHONUNBUFFERED": "1",  # a killed process has written all its output
@@ -144,7 +146,7 @@ class Sandbox:
         if process.user and not self.user_namespace:
             rights["user"] = process.user.id, process.user.id
             if not job.forks:  # bubblewrap has mounted them for root, and before 0.5 it cannot set their mode
-                rights["opened"] = ["/tmp", *([str(job.copy)] if job.copy else [])]
+                rights["opened"] = [*TEMPORARY, *([str(job.copy)] if job.copy else [])]
         if job.copy:
             rights["copy"] = bubblewrap.ORIGINAL, str(job.copy)
         if job.forks and self.landlock:
@@ -152,7 +154,7 @@ class Sandbox:
             rights["files"] = self._landlock_rules(job, self._files.shown, [])  # bubblewrap covers the hidden files
         elif job.forks:
             own_copy = {str(job.copy): job.limits.folder_size} if job.copy else {}
-            rights["folders"] = {"/tmp": job.limits.file_size} | own_copy
+            rights["folders"] = dict.fromkeys(TEMPORARY, job.limits.file_size) | own_copy
             rights["kept"] = bubblewrap.shown_below_tmp(self._files)
         return rights
 

@@ -58,6 +58,7 @@ def fork(forked):
         sys.exit()
     _, status = os.waitpid(process, 0)
     forked.ended(process)
+    assert not os.path.exists("/dev/shm/of a server")  # the next server would find it
     if os.WIFSIGNALED(status):
         import resource
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -288,6 +289,8 @@ def test_sandbox_does_not_inherit_the_environment(box: SandboxedLab, monkeypatch
     assert names <= {
         "PATH",
         "HOME",
+        "USER",
+        "LOGNAME",
         "TMPDIR",
         "LANG",
         "MALLOC_ARENA_MAX",
@@ -314,6 +317,32 @@ def test_sandbox_has_a_private_temporary_folder(box: SandboxedLab) -> None:
         print(path)
     """)
     assert not Path(where.strip()).exists()
+
+
+def test_sandbox_has_a_user_a_host_name_and_semaphores(box: SandboxedLab) -> None:
+    names = box.run("""
+        import getpass, multiprocessing, pwd
+        context = multiprocessing.get_context("fork")
+        lock, queue = context.Lock(), context.SimpleQueue()
+        assert lock.acquire() and not lock.acquire(timeout=0.001)
+        queue.put(socket.gethostname())
+        assert queue.get()
+        assert os.path.expanduser("~student") == os.environ["HOME"]
+        print(getpass.getuser(), os.getlogin(), pwd.getpwuid(os.getuid()).pw_name)
+    """)
+    assert names.split() == ["student"] * 3
+
+
+def test_folder_for_shared_memory_is_private_and_limited(box: SandboxedLab) -> None:
+    if box.sandbox.kind != "bwrap" or box.sandbox.landlock or not box.sandbox.sized:
+        pytest.skip("this sandbox mounts no folder of a limited size")
+    code = """
+        import shutil
+        open("/dev/shm/of a server", "x").close()
+        print(shutil.disk_usage("/dev/shm").total)
+    """
+    assert int(box.run(code)) == pytest.approx(USUAL.file_size, rel=0.01)
+    assert not Path("/dev/shm/of a server").exists()
 
 
 def test_sandbox_inherits_only_the_given_socket(box: SandboxedLab) -> None:
@@ -383,7 +412,9 @@ WRITABLE = "print([name for name in args if os.access(name, os.W_OK)])"
 
 def test_sandbox_cannot_write_to_other_folders(confined: SandboxedLab) -> None:
     folders = [confined.secrets, confined.other, confined.lab, confined.records, confined.root]
-    folders += [Path("/dev/shm"), Path("/var/tmp")]
+    folders += [Path("/var/tmp")]
+    if confined.sandbox.landlock:  # otherwise the process has its own
+        folders += [Path("/dev/shm")]
     code = """
         for name in args:
             refused(lambda: open(name + "/evil", "w"))
