@@ -66,10 +66,11 @@ class Config(ServiceConfig):
     def makeClient(self, to: Collection[int]) -> ControllerClient:
         """Return a client whose clerk can reach the servers in `to`."""
         instance = self._new_client()
-        ends = self._shuffled_ends(instance, to).values()
-        clerk = self._make_clerk("controller clerk", instance, list(ends))
+        ends = self._shuffled_ends(instance, to)
+        clerk = self._make_clerk("controller clerk", instance, list(ends.values()))
         client = ControllerClient(self, clerk, -1 - instance.number, self._trial.controller_history)
-        for end in ends:
+        for i, end in ends.items():
+            client.ends[i] = str(end.endname)
             end.client = client
         return client
 

@@ -231,6 +231,7 @@ class ClerkUser(Generic[OperationType]):
         self.cfg = cfg
         self.clerk = clerk
         self.number = number
+        self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
         self._begun = 0  # operations in other threads than the main one
 

@@ -27,7 +27,7 @@ class Client(ClerkUser[Operation]):
 
     def __init__(self, cfg: ClerkConfig, clerk: api.Clerk, ends: dict[int, str], number: int) -> None:
         super().__init__(cfg, clerk, number)
-        self.ends = ends  # the name of the clerk's end to each server
+        self.ends = ends
         self.counted = True  # whether the operations are counted and recorded in the history
 
     def Get(self, key: str) -> str:

@@ -18,6 +18,8 @@ from raft.persister import Persister
 
 __tracebackhide__ = True
 
+QUEUE_WAIT = 0.05  # s after which a Raft that waits for room in a queue notices that its server was killed
+
 
 class Observer(Protocol):
     """The methods of labrpc.harness.observer.Observer that a server's Raft calls."""
@@ -73,13 +75,13 @@ class RaftMaker:
         self._observer = observer
         self._made: Any = None
         self._observed: ObservedRaft | None = None
-        self.channel = ApplyCh()  # the server's applyCh
+        self.channel = ApplyCh()  # closing it closes the server's applyCh
         self.without_kill: RaftWithoutKill | None = None  # the Raft, if it has no Kill
         self.crasher: Crasher | None = None  # of that Raft
 
     def __call__(self, peers: Sequence[ClientEnd], me: int, persister: Persister, applyCh: ApplyCh) -> Any:
-        self.channel = applyCh
-        channel = _ObservedChannel(applyCh, self._instance, self._observer)
+        self.channel = applyCh if hasattr(applyCh, "close") else _QueueChannel(applyCh)
+        channel = _ObservedChannel(self.channel, self._instance, self._observer)
         rf = self._made = self._make(peers, me, persister, channel)
         if not has_kill(rf):
             self.crasher = Crasher(rf, peers, persister, channel)
@@ -98,12 +100,33 @@ class RaftMaker:
             self.without_kill.Kill()
 
 
+class _QueueChannel(ApplyCh):
+    """A server's applyCh that is a queue, and so cannot be closed. The server's Kill must wake its own reader."""
+
+    def __init__(self, queue: Any) -> None:
+        super().__init__()
+        self.queue = queue
+
+    def put(self, msg: ApplyMsg, block: bool = True, timeout: float | None = None) -> None:
+        import queue  # here, as in ApplyCh
+
+        is_endless = block and timeout is None
+        while not self._closed:
+            try:
+                self.queue.put(msg, block, QUEUE_WAIT if is_endless else timeout)
+                return
+            except queue.Full:
+                if not is_endless:
+                    raise
+
+
 class _ObservedChannel(ApplyCh):
     """Passes messages on to a server's applyCh, and reports them to the observer."""
 
     def __init__(self, channel: ApplyCh, instance: tuple[int, int], observer: Observer) -> None:
         super().__init__()
-        self.of_service = channel
+        self._channel = channel
+        self.of_service = channel.queue if isinstance(channel, _QueueChannel) else channel  # which the server reads
         self._instance = instance
         self._observer = observer
         self._reported = False  # whether the next message was reported, when the Raft put it here in vain
@@ -112,9 +135,9 @@ class _ObservedChannel(ApplyCh):
         if not (self._reported or self._closed):
             self._observer.applied(*self._instance, as_apply_msg(msg))
         self._reported = True
-        self.of_service.put(msg, block, timeout)  # may raise queue.Full
+        self._channel.put(msg, block, timeout)  # may raise queue.Full
         self._reported = False
 
     def close(self) -> None:
         super().close()
-        self.of_service.close()
+        self._channel.close()

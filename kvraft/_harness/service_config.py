@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import Any
 
 import raft.config
-from kvraft._harness.clerk_config import ClerkConfig, ClerkTrial
+from kvraft._harness.clerk_config import ClerkConfig, ClerkTrial, ClerkUser
 from kvraft._harness.client import ClerkEnd
 from kvraft._harness.service_group import ServiceGroup
+from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -34,6 +36,41 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
         for i, name in names.items():
             self.net.Enable(name, i in to)
         return ends
+
+    def makeClient(self, to: Collection[int]) -> ClerkUser[Any]:
+        """Return a client whose clerk can reach the servers in `to`."""
+        raise NotImplementedError
+
+    def ConnectClient(self, client: ClerkUser[Any], to: Collection[int]) -> None:
+        """Let the client's clerk reach these servers, too."""
+        for i in to:
+            self.net.Enable(client.ends[i], True)
+
+    def DisconnectClient(self, client: ClerkUser[Any], servers: Collection[int]) -> None:
+        """Cut the client's clerk off from these servers."""
+        for i in servers:
+            self.net.Enable(client.ends[i], False)
+
+    # --- the methods of labrpc.harness.Config; a course's own lab may name functions for their roles ---
+
+    def make_client(self, *arguments: Any) -> Any:
+        """Return a client whose clerk can reach all servers."""
+        if "client" in self._trial.makers:
+            return super().make_client(*arguments)
+        return self.makeClient(self.All(), *arguments)
+
+    def connect_client(self, client: Any, to: Collection[int] | None = None) -> None:
+        if not isinstance(client, ClerkUser):
+            super().connect_client(client, to)
+            return
+        for i, end in client.ends.items():
+            self.net.Enable(end, to is None or i in to)
+
+    def add_group(self, n: int, *arguments: Any) -> Group:
+        """Raise LookupError, unless the lab has the role "server": the history belongs to one service."""
+        if "server" not in self._trial.makers:
+            raise LookupError("this lab's Config has one group of servers: for several, use the Config of shardkv")
+        return super().add_group(n, *arguments)
 
     @property
     def maxIndex(self) -> int:

@@ -41,7 +41,7 @@ def follow_channel(recorder: Recorder, owner: Owner, arguments: tuple[Any, ...])
         return message
 
     channel.put = record_and_put
-    if of_service is not channel:
+    if of_service is not channel and hasattr(of_service, "__dict__"):  # a SimpleQueue takes no attributes
         of_service.get = get_and_record
 
 

@@ -75,6 +75,19 @@ def test_clerk_reaches_only_its_servers(cfg):
     assert reached_by(client.clerk.ends) == [1]
     cfg.ConnectClient(client, [2])
     assert reached_by(client.clerk.ends) == [1, 2]
+    cfg.DisconnectClient(client, [1])
+    assert reached_by(client.clerk.ends) == [2]
+
+
+def test_methods_of_the_shared_config_work_for_clerks(cfg):
+    client = cfg.make_client()
+    assert reached_by(client.clerk.ends) == [0, 1, 2]
+    cfg.connect_client(client, [1])
+    assert reached_by(client.clerk.ends) == [1]
+    cfg.disconnect_client(client)
+    assert reached_by(client.clerk.ends) == []
+    with pytest.raises(LookupError, match="has one group of servers"):
+        cfg.add_group(3)
 
 
 def test_get_must_return_the_expected_string(client):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import queue
+import threading
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -67,6 +69,19 @@ def test_journal_has_accepted_commands_and_snapshots_of_a_service() -> None:
     took, snapshot = map(as_json, fake.journal.events[4:])
     assert (took["kind"], took["command"], took["index"], took["term"]) == ("took", "<Op Put 7>", 4, 2)
     assert (snapshot["kind"], snapshot["index"], snapshot["size"]) == ("made_snapshot", 4, 4)
+
+
+def test_raft_that_waits_for_a_full_queue_goes_on_when_its_server_is_killed() -> None:
+    make: Any = Raft
+    channel: Any = queue.Queue(1)
+    maker = RaftMaker(make, (1, 1), FakeTrial().journal)
+    put = maker([], 1, Persister(), channel).applyCh.put
+    put(ApplyMsg(True, "first", 1))
+    with pytest.raises(queue.Full):
+        put(ApplyMsg(True, "second", 2), block=False)
+    threading.Timer(0.01, maker.channel.close).start()
+    put(ApplyMsg(True, "second", 2))
+    assert [message.Command for message in channel.queue] == ["first"]
 
 
 def as_sent(command: Any) -> Any:
