@@ -8,6 +8,7 @@ from typing import Any
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls, is_method
 from labrpc.harness.observer import Observer
+from raft._harness.received_values import whole_number
 from raft.api import ApplyMsg
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -48,6 +49,7 @@ class ObservedRaft:
     def Start(self, command: Any) -> Any:
         server, incarnation = self._instance.number, self._instance.incarnation
         answer = self._open_calls.run("Start", functools.partial(self._instance.made.Start, command))
+        answer = _with_plain_numbers(answer)
         self._observer.took(server, incarnation, command, answer)
         if not (isinstance(answer, (tuple, list)) and len(answer) == 3):
             raise LabFailure(
@@ -62,6 +64,27 @@ def last_accepted(rf: object) -> tuple[int, int]:
     """Return the index and the term of the last command that an ObservedRaft has accepted, or (0, 0)."""
     accepted: tuple[int, int] = vars(rf)["_accepted"]
     return accepted
+
+
+def is_killed(rf: object) -> bool:
+    """Return whether the harness has begun to kill an ObservedRaft."""
+    instance: Instance = vars(rf)["_instance"]
+    return instance.is_killed
+
+
+def _with_plain_numbers(answer: Any) -> Any:
+    """Replace an index or term of a class like int by an int. For an isolated server, that is all the judge knows."""
+    if not (isinstance(answer, (tuple, list)) and len(answer) == 3):
+        return answer
+    index, term, is_leader = answer
+    if type(index) is int and type(term) is int:
+        return answer
+    return _plain_number(index), _plain_number(term), is_leader
+
+
+def _plain_number(value: Any) -> Any:
+    number = whole_number(value)
+    return value if number is None or isinstance(value, (bool, float)) else number
 
 
 def check_methods(rf: object) -> None:

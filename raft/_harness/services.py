@@ -15,7 +15,8 @@ from typing import Any, cast
 import labgob
 from labrpc.harness.observer import Observer
 from raft._harness.differences import around_index, describe_command
-from raft._harness.observed_raft import as_apply_msg
+from raft._harness.observed_raft import is_killed
+from raft._harness.received_values import read_message
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
 
 __tracebackhide__ = True
@@ -84,7 +85,7 @@ class Services:
         In part 2D, also make snapshots, and install those that the Raft delivers.
         """
         interval = self._snapshot_interval
-        while (m := self._receive(i, incarnation, applyCh)) is not None:
+        while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
             self.pause(i, service.last_applied + 1)
             error = ""
             if interval is None:
@@ -117,14 +118,17 @@ class Services:
             return index % self.own_intervals[i] == 0
         return (index + 1) % usual_interval == 0
 
-    def _receive(self, i: int, incarnation: int, applyCh: ApplyCh) -> ApplyMsg | None:
-        m: Any = applyCh.get()
-        if m is not None and not (hasattr(m, "CommandValid") and hasattr(m, "SnapshotValid")):
-            self._fail("what is put on applyCh must be an ApplyMsg", f"server {i} put {m!r:.200}")
-            m = ApplyMsg()
-        if m is not None:
-            self._observer.applied(i, incarnation, as_apply_msg(m))
-        return cast("ApplyMsg | None", m)
+    def _receive(self, i: int, incarnation: int, applyCh: ApplyCh, rf: Raft) -> ApplyMsg | None:
+        """Return the next message, or None at the end. A killed Raft may put None, in place of closing the channel."""
+        received = applyCh.get()
+        if received is None and (applyCh._closed or is_killed(rf)):
+            return None
+        message = read_message(received)
+        if isinstance(message, str):
+            self._fail("what is put on applyCh must be an ApplyMsg", f"server {i} put {message}")
+            message = ApplyMsg()
+        self._observer.applied(i, incarnation, message)
+        return message
 
     def _apply(self, i: int, service: Service, m: ApplyMsg) -> str:
         """Record a command that server i applied. Return an error, or ""."""

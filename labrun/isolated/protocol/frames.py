@@ -26,7 +26,9 @@ server hand to each other travel as a `box`. A lab's own messages travel inside 
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import operator
 import os
 import time
 from collections.abc import Callable
@@ -53,6 +55,7 @@ MAX_NAME = 200  # characters
 MAX_FIELDS = 50  # of a message's class
 MAX_REPORT = 100_000  # characters
 MAX_METHODS = 20  # that a harness calls by name
+MAX_RESULTS = 3  # of a method whose results are boxed one by one
 MAX_THREADS = 100  # whose places are reported
 
 Id = Annotated[int, msgspec.Meta(ge=0)]
@@ -357,9 +360,29 @@ class Foreign:
     """The judge's substitute for a value that it cannot hold. Substitutes with equal text are equal."""
 
     text: str = ""
+    is_false: bool = False  # as a condition
+    number: int | None = None  # if the value can serve as an index
+
+    @classmethod
+    def of(cls, value: Any) -> Foreign:
+        is_false = False
+        number = None
+        with contextlib.suppress(Exception):  # of the value's own methods
+            is_false = not value
+            if operator.index(value).bit_length() < 64:
+                number = operator.index(value)
+        return cls(look(value), is_false, number)
 
     def __repr__(self) -> str:
         return self.text
+
+    def __bool__(self) -> bool:
+        return not self.is_false
+
+    def __index__(self) -> int:
+        if self.number is None:
+            raise TypeError(f"{shown(self.text)} is no int")
+        return self.number
 
 
 @dataclass(frozen=True)
@@ -369,7 +392,8 @@ class End:
     Number: int = 0
 
 
-labgob.RegisterName("labrun.isolated.Foreign", Foreign)
+FOREIGN_NAME = "labrun.isolated.Foreign"
+labgob.RegisterName(FOREIGN_NAME, Foreign)
 labgob.RegisterName("labrun.isolated.End", End)
 
 
@@ -385,15 +409,23 @@ def replace_each(kind: type, value: Any, replace: Callable[[Any], Any]) -> Any:
 def box(value: Any, limit: int = MAX_VALUE) -> bytes:
     """Encode any value, as labgob does in a field typed Any.
 
-    If labgob cannot encode the value, or needs more than `limit` bytes, the box contains its repr (Foreign).
+    If labgob cannot encode the value, or needs more than `limit` bytes, the box contains a Foreign. In a few results,
+    such as those of Start, a Foreign replaces only the result that labgob cannot encode.
     """
+    data = _box_or_none(value)
+    if data is None and isinstance(value, (tuple, list)) and len(value) <= MAX_RESULTS:
+        results = [result if _box_or_none(result) else Foreign.of(result) for result in value]
+        data = _box_or_none(tuple(results) if isinstance(value, tuple) else results)
+    if data is None or len(data) > limit:
+        return box_exactly(Foreign.of(value))
+    return data
+
+
+def _box_or_none(value: Any) -> bytes | None:
     try:
-        data = box_exactly(value)
-        if len(data) <= limit:
-            return data
+        return box_exactly(value)
     except labgob.LabgobError:
-        pass
-    return labgob.encode(_Box(Foreign(look(value))))
+        return None
 
 
 def box_exactly(value: Any) -> bytes:
@@ -412,7 +444,13 @@ def unbox(data: bytes) -> Any:
 def unbox_command(data: bytes) -> Any:
     """The command in a box. Raises FrameError, also if it takes long to decode: a server may send many."""
     began = time.thread_time()
-    command = unbox(data)
+    try:
+        command = unbox(data)
+    except FrameError as error:  # the solution may have registered a class of its own, such as a no-op
+        try:
+            command = Foreign(look(labgob.decode_plain(data)["Value"]))
+        except (labgob.LabgobError, LookupError, TypeError):
+            raise error from None
     if time.thread_time() - began > MAX_DECODING:
         raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
     return command

@@ -36,6 +36,8 @@ class RaftJudge(Judge):
         super().__init__(*args)
         self.election = ElectionCheck(self.world.now)
         self._api = self.world.import_module("raft.api")
+        # The service's snapshots contain all commands, also a no-op of the solution's own class.
+        self.world.import_module("labgob").RegisterName(wire.FOREIGN_NAME, wire.Foreign)
         self._applied = 0  # bytes
 
     def check_passed_trial(self) -> None:
@@ -50,6 +52,8 @@ class RaftJudge(Judge):
         self._applied += 500 + 80 * len(put.command if put.odd is None else put.odd)
         if self._applied > MAX_APPLIED:
             raise wire.FrameError("more messages for applyCh than any test has commands")
+        if put.odd == repr(None):  # the service allows it after Kill
+            return None
         if put.odd is not None:
             return wire.Foreign(shown(put.odd))
         snapshot = put.snapshot_valid, put.snapshot, put.snapshot_term, put.snapshot_index

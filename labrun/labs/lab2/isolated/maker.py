@@ -7,8 +7,11 @@ from typing import Annotated, Any
 
 import msgspec
 
+from labrpc.harness.wording import shown
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.server.maker import Maker
+from raft._harness.received_values import read_message
+from raft.api import ApplyMsg
 
 __tracebackhide__ = True
 
@@ -16,7 +19,7 @@ MAX_TIMEOUT = 1e6  # s
 
 
 class Put(wire.LabMessage, frozen=True):
-    """Put an ApplyMsg on applyCh. `command` is a box. If the solution puts another object, `odd` is its repr.
+    """Put an ApplyMsg on applyCh. `command` is a box. If the solution puts another object, `odd` describes it.
 
     The value of the answer is None if nobody took the message in time.
     """
@@ -49,19 +52,20 @@ class RaftMaker(Maker):
     def _put(self, msg: Any, timeout: float | None) -> None:
         """Raises queue.Full after the timeout."""
         odd = None
-        if not (hasattr(msg, "CommandValid") and hasattr(msg, "SnapshotValid")):
-            odd, msg = wire.look(msg), self._import("raft.api").ApplyMsg()
-        snapshot = getattr(msg, "Snapshot", b"")
+        message = read_message(msg)
+        if isinstance(message, str):
+            odd = shown(message)
+            message = ApplyMsg()
         put = Put(
             None if timeout is None else min(max(0.0, timeout), MAX_TIMEOUT),
             odd,
-            bool(msg.CommandValid),
-            wire.box(getattr(msg, "Command", None)),
-            getattr(msg, "CommandIndex", 0),
-            bool(msg.SnapshotValid),
-            None if snapshot is None else bytes(snapshot),
-            getattr(msg, "SnapshotTerm", 0),
-            getattr(msg, "SnapshotIndex", 0),
+            message.CommandValid,
+            wire.box(message.Command),
+            message.CommandIndex,
+            message.SnapshotValid,
+            message.Snapshot,
+            message.SnapshotTerm,
+            message.SnapshotIndex,
         )
         if self._channel.request(put) is None:
             raise self._import("queue").Full

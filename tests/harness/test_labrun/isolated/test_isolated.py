@@ -290,6 +290,67 @@ def test_invalid_object_on_applych_is_shown_in_failure(servers: Servers) -> None
         servers.raise_of(cfg, "self.applyCh.put([7])")
 
 
+ODD_VALUES = """
+    import enum, io, labgob
+    Number = enum.IntEnum("Number", "ONE TWO")
+    @dataclass
+    class NoOp: pass
+    labgob.RegisterName(f"no-op of {__name__}", NoOp)
+"""
+
+
+@contextlib.contextmanager
+def one_server(servers: Servers, is_isolated: bool, body: str) -> Iterator[Any]:
+    if is_isolated:
+        with servers.cluster(1, body, ODD_VALUES) as cfg:
+            yield cfg
+    else:
+        with servers.here(body, ODD_VALUES) as trial, trial.make_config(1) as cfg:
+            yield cfg
+
+
+@pytest.mark.parametrize("is_isolated", [True, False])
+def test_unusual_values_pass_with_and_without_isolation(servers: Servers, is_isolated: bool) -> None:
+    body = """
+        def Start(self, command):
+            self.applyCh.put(ApplyMsg(True, NoOp(), Number.ONE, None, "", None, None))
+            self.applyCh.put(ApplyMsg(1, command, 2.0, SnapshotIndex=2**70))
+            self.applyCh.put(ApplyMsg(False, self, None))
+            w = io.BytesIO()
+            w.write(b"state")
+            self.persister.Save(w, None)
+            return [Number.TWO, Number.ONE, frozenset()]
+        def Kill(self):
+            self.applyCh.put(None)
+    """
+    with one_server(servers, is_isolated, body) as cfg:
+        index, term, is_leader = cfg.rafts[0].Start(7)
+        assert (index, term, bool(is_leader)) == (2, 1, False)
+        assert (cfg.nCommitted(2), cfg.LogSize()) == ((1, 7), 5)
+
+
+@pytest.mark.parametrize("is_isolated", [True, False])
+@pytest.mark.parametrize(
+    ("message", "problem"),
+    [
+        ("None", "put None"),
+        ("ApplyMsg(True, 7, '1')", "CommandIndex is '1'"),
+        ("ApplyMsg(SnapshotValid=True, Snapshot=[1])", r"Snapshot is \[1\]"),
+    ],
+)
+def test_wrong_message_fails_with_and_without_isolation(
+    servers: Servers, is_isolated: bool, message: str, problem: str
+) -> None:
+    body = f"""
+        def Start(self, command):
+            self.applyCh.put({message})
+            self.applyCh.put(ApplyMsg())  # returns when the service has judged the first message
+            return 1, 1, True
+    """
+    with pytest.raises(LabFailure, match=problem), one_server(servers, is_isolated, body) as cfg:
+        cfg.rafts[0].Start(7)
+
+
 def test_paused_server_receives_all_data(servers: Servers) -> None:
     body = """
         def boot(self): self.got = 0
@@ -849,9 +910,9 @@ def test_judge_never_executes_submission_code(servers: Servers, tmp_path: Path) 
     top = f"open({str(tmp_path / 'pids')!r}, 'a').write(f'{{os.getpid()}} ')"
     before = set(sys.modules)
     body = "def Start(self, command): return Args('x'), 0, False"
-    refused = pytest.raises(AssertionError, match=r"server 0 returned \(Args\(Text='x'\), 0, False\)")
-    with servers.cluster(1, body, top) as cfg, refused:
-        cfg.rafts[0].Start(1)  # returns an object of a class that the judge does not have
+    with servers.cluster(1, body, top) as cfg:
+        result = cfg.rafts[0].Start(1)[0]  # an object of a class that the judge does not have
+    assert (type(result).__name__, repr(result)) == ("Foreign", "Args(Text='x')")
     assert os.getpid() not in map(int, (tmp_path / "pids").read_text().split())
     assert "solution" not in set(sys.modules) - before
 
