@@ -65,7 +65,7 @@ def _with_hooks(path: str, text: bytes, watched: bool, only_changes: bool) -> Co
         from labsim.race.instrument import instrument_tree
 
         instrument_tree(tree)
-    add_hooks(tree, only_changes=only_changes)
+    add_hooks(tree, path, only_changes=only_changes)
     return compile(tree, path, "exec", dont_inherit=True)
 
 

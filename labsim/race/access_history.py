@@ -22,7 +22,7 @@ Stack = list[tuple[CodeType, int]]
 class ThreadState(ThreadClock):
     """What the race detector knows of a thread."""
 
-    __slots__ = ("locks", "name", "started_at", "thread")
+    __slots__ = ("_last_releases", "library_locks", "library_releases", "locks", "name", "started_at", "thread")
 
     def __init__(self, thread: SimThread, start: Epoch | None, started_at: Stack) -> None:
         super().__init__(start)
@@ -30,12 +30,25 @@ class ThreadState(ThreadClock):
         self.name = ""  # set when the thread ends
         self.locks: tuple[Any, ...] = ()  # held by the thread; without the library's own locks
         self.started_at = started_at  # the call that started it, as one frame; empty if the program did not
+        self.library_locks: tuple[Any, ...] = ()  # the held ones that are UNORDERED (labsim.scheduler.primitives)
+        self.library_releases = 0  # how often the thread has released one of them
+        self._last_releases: dict[object, int] = {}  # by lock: this count after its last release
+
+    def release_library_lock(self, lock: object) -> None:
+        self.library_locks = tuple(other for other in self.library_locks if other is not lock)
+        self.library_releases += 1
+        self._last_releases[lock] = self.library_releases
+
+    def is_guarded_from(self, earlier: Access) -> bool:
+        """Whether this thread holds a library's lock that the other thread has released since its access."""
+        releases = earlier.thread._last_releases
+        return any(releases.get(lock, 0) > earlier.library_releases for lock in self.library_locks)
 
 
 class Access:
     """A read or a write, of one variable or of several at once."""
 
-    __slots__ = ("clock", "epoch", "is_write", "locks", "stack", "thread")
+    __slots__ = ("clock", "epoch", "is_write", "library_releases", "locks", "stack", "thread")
 
     def __init__(self, thread: ThreadState, stack: Stack, is_write: bool) -> None:
         self.epoch = thread.epoch
@@ -44,6 +57,7 @@ class Access:
         self.thread = thread
         self.stack = stack
         self.locks = thread.locks
+        self.library_releases = thread.library_releases
         self.is_write = is_write
 
     def is_after(self, epoch: Epoch) -> bool:

@@ -1,6 +1,6 @@
 """Keep the names that instrumenting adds to a module out of the program's sight.
 
-Hooks become builtins of the module, so `globals()` does not have them. Temporary variables must be local, so the module
+Hooks become builtins of the world, so `globals()` does not have them. Temporary variables must be local, so the world
 gets its own `locals`, `vars` and `dir`, which leave them out.
 """
 
@@ -18,9 +18,9 @@ PREFIX = "_labsim_"  # of all added names. With two underscores, names in a clas
 
 
 def add_builtins(module: ModuleType, hooks: Mapping[str, object]) -> None:
-    """Give a module the hooks that its instrumented code calls, before it is executed."""
-    names = vars(module).get("__builtins__", vars(builtins))
-    vars(module)["__builtins__"] = {**names, **hooks, "locals": _locals, "vars": _vars, "dir": _dir}
+    """Give a module the hooks that its instrumented code calls. All modules of its world get them, too."""
+    names = vars(module).setdefault("__builtins__", dict(vars(builtins)))
+    names.update(hooks, locals=_locals, vars=_vars, dir=_dir)
 
 
 def _variables(frame: FrameType) -> dict[str, Any]:

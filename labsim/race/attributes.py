@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import inspect
+from collections.abc import Iterable, Mapping
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any
 
+from labsim.code_origin import is_library
 from labsim.scheduler.primitives import Lock
 
 
@@ -19,6 +21,16 @@ def attribute(obj: object, name: str) -> Any:
         return found.__get__(obj) if isinstance(found, MemberDescriptorType) else None
     except AttributeError:
         return None
+
+
+def overrides(owner: object, methods: Iterable[str]) -> bool:
+    """Whether the program has written one of these methods of a class or an object."""
+    for name in methods:
+        method: Any = getattr(owner, name, None)
+        code = getattr(inspect.unwrap(method), "__code__", None)
+        if code is not None and not is_library(code.co_filename):
+            return True
+    return False
 
 
 def lock_of(value: object) -> object:

@@ -10,12 +10,15 @@ A block belongs to its elements, and not to a list: slices and copies of the log
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from enum import Enum, auto
+from functools import cache
 from itertools import islice
 from operator import is_
 from typing import Any
 
 from labsim.race.access_history import Variable
+from labsim.race.attributes import overrides
 from labsim.race.shared_variables import CONTAINERS, BlockHistory, SharedVariables, Variables
 from labsim.race.vector_clocks import Epoch, ThreadClock
 
@@ -23,7 +26,28 @@ BLOCK_LENGTH = 16  # elements
 MAX_OBJECTS = 50 * BLOCK_LENGTH  # in a block. Elements that hold more may refer back to the whole list
 FORGET_AT = 500  # how many blocks are kept before the unused ones are released
 
+STATE_METHODS = ("__getstate__", "__reduce__", "__reduce_ex__")
+
 _NEVER_COPIED = (int, str, bytes, float, type(None), type)
+
+
+class Reach(Enum):
+    """The objects into which a deep read looks."""
+
+    ATTRIBUTES = auto()  # all, like an encoder
+    STATE = auto()  # like pickle: not those whose own methods choose their state
+    CONTAINERS = auto()  # like JSON
+
+    def skips(self, cls: type) -> bool:
+        """Whether the read leaves out a class's instances. The program's methods record their reads themselves."""
+        if issubclass(cls, _NEVER_COPIED) or hasattr(cls, "__deepcopy__"):
+            return True
+        if self is Reach.CONTAINERS:
+            return not issubclass(cls, (tuple, *CONTAINERS))
+        if self is Reach.STATE:
+            is_logger = cls.__module__ == "logging"  # only its name is pickled
+            return is_logger or overrides(cls, STATE_METHODS)
+        return False
 
 
 class Block:
@@ -75,7 +99,8 @@ class Block:
 class DeepReads:
     """Finds the variables that a deep read accesses."""
 
-    def __init__(self, variables: SharedVariables) -> None:
+    def __init__(self, variables: SharedVariables, reach: Reach) -> None:
+        self._skips: Callable[[type], bool] = cache(reach.skips)
         self._variables = variables
         self._blocks: dict[int, Block] = {}  # by the id of each element, which the block keeps alive
         self._forget_at = FORGET_AT * BLOCK_LENGTH
@@ -89,17 +114,14 @@ class DeepReads:
                 yield from variables.all()
 
     def _walk(self, todo: list[Any], *, in_blocks: bool) -> Iterator[object]:
-        """The objects in `todo`, the objects that they hold, and so on. With `in_blocks`, a Block stands for many.
-
-        It leaves out objects with a `__deepcopy__` of their own, which may take a lock before it reads them.
-        """
+        """The objects in `todo`, the objects that they hold, and so on. With `in_blocks`, a Block stands for many."""
         seen = set()
         while todo:
             obj = todo.pop()
             if type(obj) is Block:
                 yield obj
                 continue
-            if isinstance(obj, _NEVER_COPIED) or id(obj) in seen or hasattr(type(obj), "__deepcopy__"):
+            if self._skips(type(obj)) or id(obj) in seen:
                 continue
             seen.add(id(obj))
             yield obj

@@ -30,8 +30,7 @@ from labsim.race.access_history import Access, Stack, ThreadState, Variable
 from labsim.race.access_hooks import AccessHooks
 from labsim.race.added_names import PREFIX, add_builtins
 from labsim.race.attributes import attribute, lock_of
-from labsim.race.deep_reads import DeepReads
-from labsim.race.instrument import MODULE
+from labsim.race.deep_reads import DeepReads, Reach
 from labsim.race.report import Place, Race, RacingAccess, short_path
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables
 from labsim.race.vector_clocks import ThreadClock, VectorClocks
@@ -69,10 +68,11 @@ class Detector:
             raise ValueError(f"share is a probability, not {share!r}")
         self.races: list[Race] = []
         self.variables = SharedVariables()
+        self.modules: dict[int, ModuleType] = {}  # the instrumented ones, by the id of their globals
         self.watches = watch
         self._scheduler = scheduler
         self._describe = describe
-        self._deep_reads = DeepReads(self.variables)
+        self._deep_reads = {reach: DeepReads(self.variables, reach) for reach in Reach}
         self._clocks = VectorClocks()
         self._random = Random(f"{seed}:accesses")
         self._hooks = AccessHooks(self, scheduler, self._random, share)
@@ -90,7 +90,8 @@ class Detector:
     def prepare(self, module: ModuleType) -> None:
         """Give a module what its instrumented code refers to: the hooks, and itself as the owner of its variables."""
         hooks = {PREFIX + name: getattr(self._hooks, name) for name in dir(self._hooks) if not name.startswith("_")}
-        add_builtins(module, hooks | {MODULE: module})
+        add_builtins(module, hooks)
+        self.modules[id(vars(module))] = module
         self.variables.of(module)  # so that `_holder_of` finds what the module holds
 
     # The scheduler and its locks call the next six methods, in the thread that acts.
@@ -119,13 +120,16 @@ class Detector:
         if lock.made:
             thread = self._scheduler.current.actor
             thread.locks = (*thread.locks, lock)
+        elif lock.order is UNORDERED:
+            self._scheduler.current.actor.library_locks += (lock,)
         self.follows(lock)
 
     def released(self, lock: Any) -> None:
         """The current thread is about to release a lock."""
-        if lock.order is UNORDERED:
-            return
         thread = self._scheduler.current.actor
+        if lock.order is UNORDERED:
+            thread.release_library_lock(lock)
+            return
         if thread.thread is None:
             # The lock stands for the end of a thread. Ending the thread's last epoch can take a new chain, and few
             # threads are joined, so `follows` does it for the first thread that joins.
@@ -163,9 +167,9 @@ class Detector:
         """Record that `thread`, which must be the current thread, reads an attribute."""
         self.record((variable,), False, frame)
 
-    def read_everything(self, obj: object) -> None:
+    def read_everything(self, obj: object, reach: Reach = Reach.ATTRIBUTES) -> None:
         """Record that the current thread reads an object and everything that it holds, to encode it."""
-        self.record(self._deep_reads.variables(obj, self._scheduler.current.actor), False)
+        self.record(self._deep_reads[reach].variables(obj, self._scheduler.current.actor), False)
 
     def write_attributes(self, obj: object) -> None:
         """Record that the current thread writes every attribute of an object, to fill it with decoded values."""
@@ -202,6 +206,8 @@ class Detector:
 
     def _report(self, variable: Variable, first: Access, second: Access) -> None:
         if self._scheduler.over or len(self.races) >= MAX_RACES:
+            return
+        if second.thread.is_guarded_from(first):
             return
         places = variable.name, frozenset(tuple(access.stack[:1]) for access in (first, second))
         if places not in self._reported:

@@ -34,28 +34,31 @@ from types import CodeType
 from typing import Any
 
 from labsim.race.added_names import PREFIX
+from labsim.race.deep_reads import STATE_METHODS
 from labsim.race.function_scopes import Comprehension, Function, Scope, assigned_name, defaults_and_decorators
-
-MODULE = f"{PREFIX}module"  # the builtin that refers to the module itself
 
 _Block = ast.For | ast.With | ast.ExceptHandler | ast.match_case
 
 # Builtins and library functions are not instrumented. Instead, a hook records how they use their arguments.
 _FUNCTIONS_BY_HOOK = {
     "whole": """
-        all any bytearray bytes dict enumerate filter frozenset iter list map max min print repr reversed set sorted str
+        all any bytearray bytes dict enumerate filter frozenset iter list map max min reversed set sorted
         sum tuple zip bisect.bisect bisect.bisect_left bisect.bisect_right collections.Counter collections.deque
         copy.copy dataclasses.replace heapq.nlargest heapq.nsmallest itertools.chain itertools.islice
         itertools.takewhile random.choice random.choices random.sample statistics.median
     """,
     "length": "bool len",
-    "deep": "copy.deepcopy dataclasses.asdict dataclasses.astuple json.dumps pickle.dumps",
+    "text": "print repr str",
+    "deep": "dataclasses.asdict dataclasses.astuple",
+    "pickled": "copy.deepcopy pickle.dumps",
+    "nested": "json.dumps",
     "change": """
         bisect.insort bisect.insort_left bisect.insort_right heapq.heapify heapq.heappop heapq.heappush
         heapq.heappushpop heapq.heapreplace random.shuffle
     """,
 }
 _HOOK_BY_FUNCTION = {name: hook for hook, names in _FUNCTIONS_BY_HOOK.items() for name in names.split()}
+_DEEP_HOOKS = ("deep", "pickled", "nested")  # a new object, too, may hold shared ones
 # Builtins that access attributes. A hook replaces a call that has at least this number of arguments.
 _ATTRIBUTE_BUILTINS = {"getattr": 2, "setattr": 3, "delattr": 2, "hasattr": 2, "vars": 1}
 
@@ -66,7 +69,7 @@ _METHODS_THAT_READ_ARGUMENTS = {
 
 
 def instrument(path: str) -> CodeType:
-    """Compile a file with the calls added. It needs the hooks and MODULE as builtins."""
+    """Compile a file with the calls added. It needs the hooks as builtins."""
     tree = ast.parse(Path(path).read_bytes(), path)
     instrument_tree(tree)
     return compile(tree, path, "exec", dont_inherit=True)
@@ -96,7 +99,7 @@ class _Instrumenter(ast.NodeTransformer):
         self.imports = _imports(tree)
         self.classes: list[str] = []  # around the current node, innermost last
         self.comprehension_names: list[set[str]] = []  # the variables of each comprehension around the current node
-        self.owners = {self.scope: MODULE}  # by scope: the variable with the Activation or module
+        self.owners: dict[Scope, str] = {}  # for each function: the variable with its Activation
         self.names = 0  # how many names have been added
         self.hooks: dict[ast.AST, str] = {}  # by node that is yet to be visited: the hook for its value
 
@@ -124,6 +127,8 @@ class _Instrumenter(ast.NodeTransformer):
             if self.scope.shared:
                 self.owners[self.scope] = self._new_name()
             node.body = self.visit(ast.Module(node.body, [])).body  # a statement may become several
+            if self.classes and node.name in (*STATE_METHODS, "default"):
+                node.decorator_list.append(ast.copy_location(_load(f"{PREFIX}state_method"), node))
             if self.scope.shared:
                 activation = _hook("Activation", ast.Constant(node.name))
                 statement = ast.Assign([ast.Name(self.owners[self.scope], ast.Store())], activation)
@@ -135,7 +140,7 @@ class _Instrumenter(ast.NodeTransformer):
         """Visit a node, and add the hook that records how its value is used, unless the value is a new object."""
         hook = self.hooks.pop(node, None)
         self.hooks.update(_hooks_for_parts(node))
-        may_be_shared = isinstance(node, (ast.Name, ast.Attribute, ast.Subscript, ast.Call)) or hook == "deep"
+        may_be_shared = isinstance(node, (ast.Name, ast.Attribute, ast.Subscript, ast.Call)) or hook in _DEEP_HOOKS
         visited = super().visit(node)
         return _hook(hook, visited, at=node) if hook and may_be_shared else visited
 
@@ -164,6 +169,9 @@ class _Instrumenter(ast.NodeTransformer):
         self.instrument(node)
         return node
 
+    def visit_TypeAlias(self, node: ast.AST) -> ast.AST:
+        return node  # Python computes its value later, in a scope of its own
+
     def visit_Attribute(self, node: ast.Attribute) -> ast.AST:
         node.value = self.visit(node.value)
         if node.attr == "__dict__" and isinstance(node.ctx, ast.Load):
@@ -182,7 +190,9 @@ class _Instrumenter(ast.NodeTransformer):
         if any(name in names for names in self.comprehension_names):
             return None
         scope = self.scope.owner(name)
-        return _load(self.owners[scope]) if name in scope.shared else None
+        if name not in scope.shared:
+            return None
+        return _hook("module") if scope.parent is None else _load(self.owners[scope])
 
     def visit_Name(self, node: ast.Name) -> ast.AST:
         owner = self._owner(node.id)
@@ -214,7 +224,7 @@ class _Instrumenter(ast.NodeTransformer):
         value, index = self.visit(node.value), self._index(node.slice)
         if isinstance(node.ctx, ast.Load):
             return _hook("get_item", value, index, at=node)
-        hook = "set_item" if isinstance(node.ctx, ast.Store) else "change_by"
+        hook = "set_item" if isinstance(node.ctx, ast.Store) else "delete_item"
         node.value, name = self._named(value)
         node.slice = _hook(hook, name, index, at=node)
         return node
@@ -244,6 +254,9 @@ class _Instrumenter(ast.NodeTransformer):
                 self.hooks[argument] = hook
         node.args = [self.visit(argument) for argument in node.args]
         node.keywords = [self.visit(keyword) for keyword in node.keywords]
+        for keyword in node.keywords:
+            if hook == "nested" and keyword.arg == "default":
+                keyword.value = _hook("converter", keyword.value, at=node)
         if not isinstance(node.func, ast.Attribute):
             node.func = self.visit(node.func)
             return node
@@ -371,7 +384,9 @@ def _hooks_for_parts(node: ast.AST) -> dict[ast.AST, str]:
         case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
             conditions = {condition: "length" for generator in node.generators for condition in generator.ifs}
             return conditions | {generator.iter: "whole" for generator in node.generators}
-        case ast.For(iter=value) | ast.FormattedValue(value=value) | ast.AugAssign(value=value):
+        case ast.FormattedValue(value=value):
+            return {value: "text"}
+        case ast.For(iter=value) | ast.AugAssign(value=value):
             return {value: "whole"}
         case ast.Starred(value=value, ctx=ast.Load()) | ast.keyword(arg=None, value=value):
             return {value: "whole"}
@@ -380,7 +395,7 @@ def _hooks_for_parts(node: ast.AST) -> dict[ast.AST, str]:
             return {value: "whole"} if unpacks else {}
         case ast.Compare(ops=operators, comparators=values):
             operands = zip(operators, values, strict=True)
-            return {value: "whole" for operator, value in operands if isinstance(operator, (ast.In, ast.NotIn))}
+            return {value: "search" for operator, value in operands if isinstance(operator, (ast.In, ast.NotIn))}
         case ast.BinOp(left=left, op=ast.Add(), right=right) if _is_list(left) or _is_list(right):
             return {left: "whole", right: "whole"}
         case ast.Dict(keys=keys, values=values):

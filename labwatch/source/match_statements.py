@@ -23,8 +23,12 @@ def without_match(file: SourceFile) -> SourceFile:
 
 
 def matches_all(pattern: ast.pattern) -> bool:
-    """Whether a pattern is `_` or a name."""
-    return isinstance(pattern, ast.MatchAs) and pattern.pattern is None
+    """Whether a pattern takes every subject: `_` or a name, also before `as` or as an alternative."""
+    if isinstance(pattern, ast.MatchOr):
+        return any(map(matches_all, pattern.patterns))
+    if isinstance(pattern, ast.MatchAs):
+        return pattern.pattern is None or matches_all(pattern.pattern)
+    return False
 
 
 class _Rewriter(ast.NodeTransformer):

@@ -44,7 +44,7 @@ _RACE_DETECTORS_CALL = "_labsim_call"  # `_labsim_call(x, "append", e)` stands f
 N = TypeVar("N", bound=ast.stmt | ast.expr)
 
 
-def add_hooks(tree: ast.Module, *, only_changes: bool = False) -> None:
+def add_hooks(tree: ast.Module, path: str, *, only_changes: bool = False) -> None:
     """Instrument a module. It then needs the hooks as builtins, with PREFIX.
 
     `only_changes` leaves out the hooks for statements, conditions and new objects.
@@ -52,9 +52,14 @@ def add_hooks(tree: ast.Module, *, only_changes: bool = False) -> None:
     if not only_changes:
         statements = (node for node in ast.walk(tree) if isinstance(node, ast.Module | ast.stmt))
         for block in [block for statement in statements for block in blocks_of(statement)]:
-            block[:] = [each for statement in block for each in _reporting_run(statement)]
+            block[:] = [each for statement in block for each in _reporting_run(statement, path)]
     _Instrumenter(only_changes).visit(tree)
     ast.fix_missing_locations(tree)
+
+
+def statement_hook(path: str) -> str:
+    """The name of a file's hook for statements. Each file has its own, and all modules share their builtins."""
+    return f"ran in {path}"
 
 
 class _Instrumenter(ast.NodeTransformer):
@@ -80,7 +85,7 @@ class _Instrumenter(ast.NodeTransformer):
         self._class = outer
         return node
 
-    def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
+    def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> ast.AST:
         outer, body = self._self, ast.Module(node.body, [])
         if not self._in_function:
             self._self = next((argument.arg for argument in (*node.args.posonlyargs, *node.args.args)), "")
@@ -94,11 +99,16 @@ class _Instrumenter(ast.NodeTransformer):
         node.body = body.body[:docstring] + _reporting_exceptions(body.body[docstring:])
         return node
 
+    visit_AsyncFunctionDef = visit_FunctionDef
+
     def visit_Lambda(self, node: ast.Lambda) -> ast.AST:
         outer, self._in_function = self._in_function, True
         node.body = self.visit(node.body)
         self._in_function = outer
         return node
+
+    def visit_TypeAlias(self, node: ast.AST) -> ast.AST:
+        return node  # Python forbids `:=` in `type X = ...`
 
     def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
         node.ifs = [self.visit(condition) for condition in node.ifs]  # Python forbids `:=` anywhere in `node.iter`
@@ -254,11 +264,11 @@ def _with_new_list(name: str, value: ast.expr) -> ast.expr:
     return _at(ast.BoolOp(ast.Or(), [_assign(name, ast.List([], ast.Load())), value]), value)
 
 
-def _reporting_run(statement: ast.stmt) -> list[ast.stmt]:
+def _reporting_run(statement: ast.stmt, path: str) -> list[ast.stmt]:
     if is_docstring(statement) or getattr(statement, "module", "") == "__future__":  # nothing may precede these
         return [statement]
     place = ast.Tuple([ast.Constant(statement.lineno), ast.Constant(statement.col_offset)], ast.Load())
-    return [ast.copy_location(ast.Expr(_hook("ran", place)), statement), statement]
+    return [ast.copy_location(ast.Expr(_hook(statement_hook(path), place)), statement), statement]
 
 
 def _reporting_call(node: ast.expr, name: str, changed: ast.expr, function: str) -> ast.expr:

@@ -25,7 +25,7 @@ from labwatch.source import Line, Source
 from labwatch.source.code import Code, Span
 from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.inspection import Inspector
-from labwatch.state.instrument import LOOKUP, PREFIX
+from labwatch.state.instrument import LOOKUP, PREFIX, statement_hook
 from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Value
@@ -97,7 +97,7 @@ class Recorder:
         """Note a module of the solution, and return the hooks that labwatch.state.instrument calls in it."""
         self._modules.add(module.__name__)
         hooks = {name: getattr(self, f"_{name}") for name in _HOOKS}
-        hooks |= {"Exception": Exception, "ran": self.recording.ran.setdefault(path, set()).add}
+        hooks |= {"Exception": Exception, statement_hook(path): self.recording.ran.setdefault(path, set()).add}
         return {PREFIX + name: hook for name, hook in hooks.items()}
 
     def following(

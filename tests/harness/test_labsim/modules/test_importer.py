@@ -454,7 +454,7 @@ for watch in (None, lambda path: True):
     result = subprocess.run(command, cwd=tmp_path, env=environment, check=True, capture_output=True, text=True)
     assert result.stdout.splitlines() == [
         "[]",
-        "['labsim.race.detector', 'labsim.race.instrument', 'labsim.race.report']",
+        "['labsim.race.detector', 'labsim.race.report']",
     ]
 
 

@@ -608,6 +608,17 @@ ORDERED = {
             log.addHandler(Lines())
             together(*[lambda: log.error("x")] * 3)
         """,
+    "formatter of logging": """
+        def main():
+            class Counting(logging.Formatter):
+                def format(self, record):
+                    change(box)
+                    return ""
+            handler = logging.StreamHandler()
+            handler.setFormatter(Counting())
+            logging.root.addHandler(handler)
+            together(*[lambda: logging.error("x")] * 3)
+        """,
     "a lock used as a signal": """
         def main():
             signal = threading.Lock()
@@ -810,6 +821,69 @@ def test_code_that_runs_at_each_access_can_take_the_lock(find: Find, accessor: s
     for seed in range(SEEDS):
         assert find(source + "lock = threading.RLock()", seed) == []
         assert find(source + "import contextlib\nlock = contextlib.nullcontext()", seed) != []
+
+
+@pytest.mark.parametrize(
+    ("method", "result", "use"),
+    [
+        ("__setitem__", "super().__setitem__(*args)", "table[0] = 1"),
+        ("__getitem__", "list.__getitem__(self, *args)", "table[-1]"),
+        ("__delitem__", "super().__delitem__(*args)", "del table[0]"),
+        ("__contains__", "super().__contains__(*args)", "1 in table"),
+        ("__len__", "super().__len__()", "len(table)"),
+        ("__iter__", "iter(self.copy())", "sum(table)"),
+        ("__repr__", "super().__repr__()", "f'{table}'"),
+        ("pop", "super().pop()", "table.pop()"),
+        ("__reduce__", "list, (self[:],)", "copy.deepcopy([table])"),
+    ],
+)
+def test_methods_of_a_container_can_take_the_lock(find: Find, method: str, result: str, use: str) -> None:
+    program = f"""
+        class Table(list):
+            def append(self, value):
+                with lock:
+                    super().append(value)
+            def {method}(self, *args):
+                with lock:
+                    return {result}
+        def main():
+            table = Table([1])
+            def use():
+                {use}
+            together(use, lambda: table.append(2))
+    """
+    source = ORDERED_TOP + dedent(program)
+    assert find(source + "lock = threading.Lock()") == []
+    assert find(source + "import contextlib\nlock = contextlib.nullcontext()") != []
+
+
+@pytest.mark.parametrize(
+    ("read", "has_race"),
+    [
+        ("pickle.dumps(Holder('name'))", False),
+        ("pickle.dumps(Holder('box'))", True),
+        ("copy.copy(Holder('box'))", False),
+        ("json.dumps([box], default=id)", False),
+        ("json.dumps([box], default=vars)", True),
+        ("json.dumps([box], default=lambda obj: obj.items)", True),
+        ("json.dumps([box], cls=Encoder)", True),
+    ],
+)
+def test_serializing_reads_only_what_the_program_chooses(find: Find, read: str, has_race: bool) -> None:
+    program = f"""
+        import json, pickle
+        class Holder:
+            def __init__(self, name):
+                self.name, self.box = name, box
+            def __getstate__(self):
+                return dict(value=getattr(self, self.name))
+        class Encoder(json.JSONEncoder):
+            def default(self, obj):
+                return obj.__dict__
+        def main():
+            together(lambda: change(box), lambda: {read})
+    """
+    assert bool(find(ORDERED_TOP + dedent(program))) == has_race
 
 
 def test_getattribute_can_take_the_lock(find: Find) -> None:
