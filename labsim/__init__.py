@@ -25,10 +25,12 @@ Properties of a world:
   whichever thread they occur in, and even if the program catches them.
 - Each world executes the modules in its `fresh` folders again, except the `stateless` ones. While it is open, it
   changes `sys.modules`, SIGINT, `sys.unraisablehook` and the functions that open sockets and start processes, adds a
-  cache to `dataclasses`, and disables the garbage collector. Afterwards everything is as before. Real threads are not
-  affected.
+  cache to `dataclasses`, lets `datetime.now` tell its modules from others, and disables the garbage collector.
+  Afterwards everything is as before. Real threads are not affected.
+- Installed libraries are shared with the process. Those that a program imports first get locks and thread-local data
+  that work with both kinds of threads (labsim.modules.library_threading).
 - Leaving the world ends every thread. Their `finally` blocks run, but cannot block. A lock that outlives its world can
-  still be acquired and released; a call that would block raises.
+  still be acquired and released, and a thread joined; a call that would block raises.
 - `breakpoint()` stops the whole world, and its time. Profilers and `python -m pdb` work, and so does coverage with
   `concurrency = ["greenlet", "thread"]` in its settings.
 

@@ -6,11 +6,13 @@ an installed package can count as a program (`count_as_program`).
 
 from __future__ import annotations
 
+import builtins
 import os
 import sysconfig
 from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache
 from pathlib import Path
+from types import FrameType
 
 LABSIM = os.path.dirname(os.path.abspath(__file__))
 PACKAGE_FOLDERS = ("site-packages", "dist-packages")
@@ -38,6 +40,11 @@ def is_library(path: str) -> bool:
         any(map(_holds_libraries, _outwards(file))) and not lies_in(file, _installed_programs)
         for file in _spellings(path)
     )
+
+
+def is_in_world(frame: FrameType) -> bool:
+    """Whether a frame's module was executed in a world. These modules have builtins of their own."""
+    return frame.f_builtins is not vars(builtins)
 
 
 def count_as_program(paths: Iterable[Path]) -> None:

@@ -8,6 +8,7 @@ to a solution.
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import functools
 import os
@@ -34,11 +35,15 @@ __tracebackhide__ = True
 @contextlib.contextmanager
 def importable(solution: Solution) -> Iterator[None]:
     """Let imports find the solution's own modules, and write no bytecode next to them. Then end its libraries."""
+    from labsim.modules.library_threading import libraries_adapted  # not in other projects, which import this module
+
     path, write_no_bytecode = sys.path[:], sys.dont_write_bytecode
     sys.path += map(str, solution.folders)
     sys.dont_write_bytecode = True
     try:
         with (
+            libraries_adapted(is_program=solution.owns),
+            _builtins_restored(),
             own_libraries(solution.contains),
             any_normalization(solution.root),
             package_names.hidden(_own_packages(solution)),
@@ -47,6 +52,16 @@ def importable(solution: Solution) -> Iterator[None]:
     finally:
         sys.path[:] = path
         sys.dont_write_bytecode = write_no_bytecode
+
+
+@contextlib.contextmanager
+def _builtins_restored() -> Iterator[None]:
+    """Restore replaced builtins. A solution that wraps `print` would wrap it once more in each trial."""
+    before = dict(vars(builtins))
+    try:
+        yield
+    finally:
+        vars(builtins).update(before)
 
 
 @functools.cache

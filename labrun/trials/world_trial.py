@@ -18,6 +18,7 @@ from labrun.watchers.debugger_calls import debugger_replaced
 from labrun.watchers.discarded_logs import logs_discarded
 from labrun.watchers.protected_files import files_protected, limit_hidden_files
 from labsim import World
+from labsim.modules.exit_functions import exit_functions_discarded
 from labsim.scheduler.core import Schedule
 from labsim.scheduler.thread_exit import untraced
 from labwatch import RING, Journal
@@ -106,7 +107,7 @@ def failure_of(trial: TrialRun, test: LabTest) -> Exception | None:
 
 @contextmanager
 def no_output() -> Iterator[None]:
-    """Hide a run: discard its output, logs, warnings and changes to files, and ignore its breakpoints."""
+    """Hide a run: discard its output, logs, warnings, exit functions and changes to files. Ignore its breakpoints."""
     with (
         debugger_replaced(lambda call, frame: None),
         open(os.devnull, "w", errors="replace") as nothing,
@@ -114,6 +115,7 @@ def no_output() -> Iterator[None]:
         redirect_stderr(nothing),
         logs_discarded(),
         files_protected(),
+        exit_functions_discarded(),
         warnings.catch_warnings(),
     ):
         warnings.simplefilter("ignore")

@@ -1,6 +1,6 @@
 """The import system of a world, which executes modules again for each world.
 
-Modules that are executed here have their own `__builtins__`, whose `__import__` leads back here. So `import time` in a
+Modules that are executed here share the world's `builtins`, whose `__import__` leads back here. So `import time` in a
 function of the program finds the world's `time`, while pytest's threads, whose modules have the ordinary builtins,
 import what they always did. An import looks for a module in this order:
 
@@ -35,7 +35,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from labsim.code_origin import count_as_program, lies_in
+from labsim.code_origin import count_as_program, is_library, lies_in
 from labsim.modules import dataclass_cache
 from labsim.modules.shared_modules import SharedModules
 from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
@@ -67,14 +67,23 @@ class Importer:
     ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self._set_fresh(fresh)
-        own_importlib = copy_module(importlib, import_module=self.import_module, __import__=self.import_)
-        self._copies: dict[str, Callable[[], ModuleType]] = {**shims.copies, "importlib": lambda: own_importlib}
+        own_builtins = copy_module(builtins, __import__=self.import_)
+        own_util = copy_module(importlib.util, module_from_spec=self._module_from_spec)
+        own_importlib = copy_module(importlib, import_module=self.import_module, __import__=self.import_, util=own_util)
+        self._copies: dict[str, Callable[[], ModuleType]] = {
+            **shims.copies,
+            "builtins": lambda: own_builtins,
+            "importlib": lambda: own_importlib,
+            "importlib.util": lambda: own_util,
+        }
+        self._locks = shims.import_locks
         self._patches = shims.patches
         self._loaded_folders: list[str] = []  # folders of files that were given to load()
         self._loaded_files: dict[str | None, str] = {}  # the names of these files
         self._external: set[str] = set()  # top-level names that the world does not execute
         self._before: dict[str, ModuleType | None] = {}  # the previous entries of sys.modules, by name
-        self._builtins = vars(builtins) | {"__import__": self.import_}
+        self._builtins = vars(own_builtins)
+        self._known_builtins = len(vars(builtins))
         if hasattr(builtins, "__lazy_import__"):  # from Python 3.15 on
             self._builtins["__lazy_import__"] = self._lazy_import
         self._detector = detector
@@ -121,7 +130,7 @@ class Importer:
         """The `__import__` of every module of this world."""
         if level:
             name = importlib.util.resolve_name("." * level + name, (globals or {}).get("__package__"))
-        module = self.modules.get(name)
+        module = self._loaded(name)
         if module is None:
             if not self._is_ours(name.partition(".")[0]):
                 return _real_import(name, globals, locals, fromlist or (), 0)
@@ -130,6 +139,18 @@ class Importer:
             return module if level else self.modules[name.partition(".")[0]]
         if hasattr(module, "__path__"):
             self._load_submodules(module, fromlist)
+        return module
+
+    def _loaded(self, name: str) -> ModuleType | None:
+        """Return a module that the world has, once no other thread executes it."""
+        self._locks.wait_for(name)
+        return self.modules.get(name)
+
+    def _module_from_spec(self, spec: ModuleSpec) -> ModuleType:
+        """`importlib.util.module_from_spec` in the world, with which a program loads a file by its path."""
+        module = importlib.util.module_from_spec(spec)
+        if not is_library(spec.origin or ""):
+            vars(module)["__builtins__"] = self._builtins
         return module
 
     def _lazy_import(self, name: str, globals: dict[str, Any], *arguments: Any) -> Any:
@@ -158,17 +179,18 @@ class Importer:
             return False
         if self._find_top(top) is not None:
             return True
-        self._external.add(top)
+        if top in sys.modules:  # otherwise the import may fail, and the program try again with a longer sys.path
+            self._external.add(top)
         return False
 
     def load_dotted(self, name: str) -> ModuleType:
         """Load a module, and first the packages that contain it."""
-        module = self.modules.get(name)
+        module = self._loaded(name)
         if module is not None:
             return module
         above, _, last = name.rpartition(".")
         parent = self.load_dotted(above) if above else None
-        module = self.modules.get(name) or self._load(name, parent)  # the package may have imported it itself
+        module = self._loaded(name) or self._load(name, parent)  # the package may have imported it itself
         if parent is not None:
             setattr(parent, last, module)
         return module
@@ -176,10 +198,12 @@ class Importer:
     def _load_submodules(self, package: ModuleType, names: Sequence[str]) -> None:
         """For `from package import a, b`, where a or b may be modules that have not been imported."""
         for name in names:
+            full = f"{package.__name__}.{name}"
             if name == "*":
                 self._load_submodules(package, [n for n in getattr(package, "__all__", ()) if n != "*"])
-            elif not hasattr(package, name):
-                full = f"{package.__name__}.{name}"
+            elif hasattr(package, name):
+                self._locks.wait_for(full)
+            else:
                 try:
                     self.load_dotted(full)
                 except ModuleNotFoundError as error:
@@ -197,7 +221,7 @@ class Importer:
         if parent is None:
             found = self._find_top(name)
         elif parent.__name__ in self._copies or parent.__name__ in REEXECUTED:
-            return importlib.import_module(name)  # such as importlib.util and os.path
+            return importlib.import_module(name)  # such as importlib.machinery and os.path
         elif not hasattr(parent, "__path__"):
             raise ModuleNotFoundError(f"No module named {name!r}; {parent.__name__!r} is not a package", name=name)
         else:
@@ -208,7 +232,7 @@ class Importer:
             return self.modules[name]
         if found is None:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-        given = self.modules.get(self._loaded_files.get(found.origin, ""))
+        given = self._loaded(self._loaded_files.get(found.origin, ""))
         if given is not None:
             self.modules[name] = given
             return given
@@ -285,17 +309,27 @@ class Importer:
         if public:
             self._publish(name, module, spec)
         try:
-            if spec.origin is not None:
-                code = self._compiler(module, spec.origin, watched) if self._compiler and public else None
-                exec(code or _code(name, spec.origin, watched), module.__dict__)
-            if name in self._patches:
-                self._patches[name](module)
+            with self._locks.executing(name):
+                if spec.origin is not None:
+                    code = self._compiler(module, spec.origin, watched) if self._compiler and public else None
+                    exec(code or _code(name, spec.origin, watched), module.__dict__)
+                if name in self._patches:
+                    self._patches[name](module)
         except BaseException:
             del self.modules[name]
             if public:
                 self._restore(name)
             raise
+        self._adopt_builtins()
+        if public:  # a module may put another object in its place
+            module = self.modules[name] = sys.modules.get(name, module)
         return module
+
+    def _adopt_builtins(self) -> None:
+        """Take the names that libraries have added to the process's builtins, as `gettext.install` does."""
+        if len(vars(builtins)) != self._known_builtins:
+            self._known_builtins = len(vars(builtins))
+            self._builtins.update(vars(builtins) | self._builtins)
 
     def _restore(self, name: str) -> None:
         before = self._before.pop(name)

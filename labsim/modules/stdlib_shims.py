@@ -1,7 +1,7 @@
 """The modules that programs in a world import where the standard library's use real threads, time or randomness.
 
-- `Shims.copies` create copies of modules in which some names are replaced: `_thread`, `time`, `datetime`, `os`, `sys`
-  and those of labsim.modules.unsupported. (labsim.modules.importer adds `importlib`.)
+- `Shims.copies` create copies of modules in which some names are replaced: `_thread`, `atexit`, `time`, `os`, `sys`
+  and those of labsim.modules.unsupported. (labsim.modules.importer adds `builtins` and `importlib`.)
 - REEXECUTED are modules whose source is executed again on top of these copies, so that they behave exactly as in this
   version of Python: `threading`, `queue`, `concurrent.futures` and others. `Shims.patches` then change a few of them,
   and each gives its reason.
@@ -21,16 +21,19 @@ import logging
 import os
 import sys
 import time
+import weakref
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from random import Random
 from types import BuiltinFunctionType, FrameType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
 from labsim.errors import SimulationError
-from labsim.modules import unsupported
+from labsim.modules import exit_functions, unsupported
+from labsim.modules.import_locks import ImportLocks
+from labsim.modules.pickling import make_picklable
 from labsim.modules.threading_patches import NATIVE_ID_OFFSET, hash_by_number, patch_threading
-from labsim.modules.time_shims import datetime_replacements, time_replacements
+from labsim.modules.time_shims import process_times, time_replacements, virtual_datetime
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.primitives import UNORDERED, Lock, missing_attribute, primitives_of
 from labsim.scheduler.thread_dump import thread_states
@@ -63,22 +66,27 @@ def copy_module(module: ModuleType, **replaced: object) -> ModuleType:
 class Shims:
     """The modules of one world. Each is created when the program first imports it."""
 
-    def __init__(self, scheduler: Scheduler, seed: str) -> None:
+    def __init__(self, scheduler: Scheduler, seed: str, context: ExitStack) -> None:
+        """`context` is closed with the world."""
+        self._context = context
         self._scheduler = scheduler
         self._primitives = primitives_of(scheduler)
+        self.import_locks = ImportLocks(scheduler, self._primitives.handle)
         self._entropy = Random(f"{seed}:random")
         self._random: Any = None  # the module, if the program uses it
         self._logging: Any = None  # the module, if the program uses it
         self.copies: dict[str, Callable[[], ModuleType]] = {
             **{name: functools.partial(self._unsupported, name) for name in unsupported.MODULES},
             "_thread": self._thread,
-            "datetime": lambda: copy_module(datetime, **datetime_replacements(scheduler)),
+            "atexit": lambda: copy_module(atexit, register=exit_functions.register),
+            "datetime": self._datetime,
             "multiprocessing": self._multiprocessing,
             "os": self._os,
             "select": self._select,
             "sys": self._sys,
             "time": lambda: copy_module(time, **time_replacements(scheduler)),
             "uuid": self._uuid,
+            "weakref": lambda: copy_module(weakref, finalize=exit_functions.Finalizer),
         }
         self.patches: dict[str, Callable[[ModuleType], None]] = {
             "_threading_local": _patch_threading_local,
@@ -162,10 +170,16 @@ class Shims:
         module.__dict__.pop("_excepthook", None)
         return module
 
+    def _datetime(self) -> ModuleType:
+        if not self._scheduler.closed:  # an exit function may import it, and nothing would restore the classes
+            self._context.enter_context(virtual_datetime(self._scheduler))
+        return copy_module(datetime)
+
     def _os(self) -> ModuleType:
         """Without other processes. Fork handlers, which modules of the library register, would outlive the world."""
         others = unsupported.replacements(os, self._scheduler)
         others["register_at_fork"] = lambda **_: None
+        others["times"] = lambda: process_times(self._scheduler)
         others["urandom"] = self._entropy.randbytes  # secrets and random.SystemRandom use it, too
         others |= {name: lambda: _PROCESSORS for name in ("cpu_count", "process_cpu_count") if hasattr(os, name)}
         return copy_module(os, **others)
@@ -221,6 +235,7 @@ class Shims:
         module.root.parent = logging.root
         module.root.setLevel(logging.root.level)
         _ignore_order(module)
+        make_picklable(module, module.Filter, module.Logger, module.LoggerAdapter, module.LogRecord)
         create_lock = module.Handler.createLock
 
         def create_unordered_lock(handler: Any) -> None:
@@ -256,6 +271,7 @@ class Shims:
         def seed(generator: Any, a: Any = None, version: int = 2) -> None:
             seed_as_given(generator, entropy.getrandbits(256) if a is None else a, version)
 
+        make_picklable(random, random.Random)
         random.Random.seed = seed
         random.seed = random._inst.seed
         random.seed()

@@ -1,13 +1,19 @@
-"""`time.sleep`, clocks and `datetime` in virtual time: replacements for names of the modules `time` and `datetime`."""
+"""`time.sleep`, clocks and `datetime` in virtual time."""
 
 from __future__ import annotations
 
 import datetime
+import os
+import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from types import MethodType
 from typing import Any
 
+from labsim.code_origin import is_in_world
 from labsim.scheduler.core import SECOND, Scheduler
+from labsim.scheduler.python_versions import set_in_builtin_class
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -76,56 +82,50 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
     return {name: value for name, value in replaced.items() if hasattr(time, name)}
 
 
-def datetime_replacements(s: Scheduler) -> dict[str, Any]:
-    """Classes for `datetime`, by name.
+def process_times(s: Scheduler) -> os.times_result:
+    """`os.times`, with `elapsed` in virtual time. The processor times stay real, for programs that measure them."""
+    real = os.times()
+    elapsed = (_MONOTONIC_START + s.now()) / SECOND
+    return os.times_result((real.user, real.system, real.children_user, real.children_system, elapsed))
 
-    They are subclasses of the ordinary classes, with `now` and `today` in virtual time. `isinstance` accepts ordinary
-    dates and datetimes as their instances. Their own instances are pickled as ordinary dates and datetimes, because
-    `datetime.date` and `datetime.datetime` are the ordinary classes outside the world.
+
+@contextmanager
+def virtual_datetime(s: Scheduler) -> Iterator[None]:
+    """Let `now`, `utcnow` and `today` of the ordinary classes read the virtual clock, for the modules of a world.
+
+    Subclasses would not do: encoders and validators recognize values and annotations by their exact class.
     """
-
     wall, _ = _clock(s, _WALL_START)
 
-    def is_virtual(cls: type) -> bool:
-        return "_real" in vars(cls)  # false for a subclass that the program defines
+    def today(cls: Any) -> Any:
+        return cls.fromtimestamp(wall())
 
-    class Virtual(type):
-        def __instancecheck__(cls, instance: object) -> bool:
-            return isinstance(instance, cls._real) if is_virtual(cls) else super().__instancecheck__(instance)
+    def now(cls: Any, tz: datetime.tzinfo | None = None) -> Any:
+        return cls.fromtimestamp(wall(), tz)
 
-        def __subclasscheck__(cls, other: type) -> bool:
-            return issubclass(other, cls._real) if is_virtual(cls) else super().__subclasscheck__(other)
+    def utcnow(cls: Any) -> Any:
+        return now(cls, datetime.UTC).replace(tzinfo=None)
 
-        _real: type
+    with ExitStack() as restore:
+        for cls, function in ((datetime.date, today), (datetime.datetime, now), (datetime.datetime, utcnow)):
+            name = function.__name__
+            original = vars(cls)[name]
+            restore.callback(set_in_builtin_class, cls, name, original)
+            set_in_builtin_class(cls, name, _ClockMethod(original, function))
+        yield
 
-    class FromVirtualClock:
-        def __reduce_ex__(self, protocol: Any) -> Any:
-            reduced: Any = super().__reduce_ex__(protocol)
-            cls, *rest = reduced
-            return (cls._real if is_virtual(cls) else cls, *rest)
 
-        @classmethod
-        def today(cls: Any) -> Any:
-            return cls.fromtimestamp(wall())
+class _ClockMethod:
+    """A class method that is virtual if a world's module looks it up, even if a library calls it later."""
 
-    class VirtualDate(FromVirtualClock, datetime.date, metaclass=Virtual):
-        _real = datetime.date
+    def __init__(self, original: Any, virtual: Callable[..., Any]) -> None:
+        self._original = original
+        self._virtual = virtual
 
-    class VirtualDatetime(FromVirtualClock, datetime.datetime, metaclass=Virtual):
-        _real = datetime.datetime
-
-        def date(self) -> VirtualDate:
-            return VirtualDate(self.year, self.month, self.day)
-
-        @classmethod
-        def now(cls, tz: datetime.tzinfo | None = None) -> Any:
-            return cls.fromtimestamp(wall(), tz)
-
-        @classmethod
-        def utcnow(cls) -> Any:
-            return cls.fromtimestamp(wall(), datetime.UTC).replace(tzinfo=None)
-
-    for cls, name in ((VirtualDate, "date"), (VirtualDatetime, "datetime")):
-        cls.__name__ = cls.__qualname__ = name
-        cls.__module__ = "datetime"
-    return {"date": VirtualDate, "datetime": VirtualDatetime}
+    def __get__(self, instance: object, cls: type) -> Any:
+        caller = sys._getframe(1)
+        if caller.f_back is not None and caller.f_globals.get("__package__") == "labsim.race":
+            caller = caller.f_back  # the hook that replaces `getattr`
+        if is_in_world(caller):
+            return MethodType(self._virtual, cls)
+        return self._original.__get__(instance, cls)

@@ -11,7 +11,6 @@ real use of them fails the world with an Unsupported error that names the line.
 
 from __future__ import annotations
 
-import builtins
 import functools
 import os
 import signal
@@ -23,6 +22,7 @@ from contextlib import ExitStack, contextmanager
 from types import FrameType, ModuleType
 from typing import Any, NoReturn
 
+from labsim.code_origin import is_in_world
 from labsim.errors import Unsupported
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.spin_watchdog import in_debugger
@@ -122,8 +122,7 @@ def _guard(original: Callable[..., Any], what: str, scheduler: Scheduler) -> Cal
 def _is_for_program(caller: FrameType | None) -> bool:
     """Whether the caller belongs to a world's program, or to a library that the program has called."""
     program = next(iter(frames_of_program(caller)), None)
-    # Modules that are executed in a world have builtins of their own.
-    if program is None or program.f_builtins is vars(builtins) or in_debugger(caller):
+    if program is None or not is_in_world(program) or in_debugger(caller):
         return False
     while caller is not None and caller is not program:
         if caller.f_globals.get("__name__") in _HARMLESS:

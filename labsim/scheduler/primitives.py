@@ -27,7 +27,8 @@ UNORDERED = ()
 """The `order` of a lock that does not order threads for the race detector.
 
 The library guards some lists of its own with such locks. Every thread that uses a pool, for instance, takes the same
-one. If it ordered these threads, it would hide races that have nothing to do with pools.
+one. If it ordered these threads, it would hide races that have nothing to do with pools. The lock still
+guards the program's code that runs under it, such as a formatter of `logging`.
 """
 
 
@@ -245,6 +246,8 @@ class ThreadHandle(Lock):
             s.wake(thread, signalled=True)
 
     def locked(self) -> bool:
+        if not self._scheduler.threads:  # the world has been left, and a finalizer or an exit function asks
+            self.ended = True
         if not self.ended:
             self._scheduler.point("look at", self)
         return not self.ended

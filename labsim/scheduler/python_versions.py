@@ -6,6 +6,8 @@ versions have.
 
 from __future__ import annotations
 
+import ctypes
+import gc
 import sys
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
@@ -49,3 +51,12 @@ def remove_monitoring_callbacks(restore: ExitStack) -> None:
         for tool in filter(sys.monitoring.get_tool, range(6)):
             for event in events.values():
                 restore.callback(register, tool, event, register(tool, event, None))
+
+
+def set_in_builtin_class(cls: type, name: str, value: object) -> None:
+    """Replace a method of a class that is written in C, which `setattr` refuses."""
+    (attributes,) = gc.get_referents(vars(cls))  # the dict behind the read-only view
+    previous = attributes[name]  # Python's caches point to it without a reference, until they are told of the change
+    attributes[name] = value
+    ctypes.pythonapi.PyType_Modified(ctypes.py_object(cls))
+    del previous
