@@ -24,6 +24,7 @@ from typing import Any, ClassVar, Self, TypeVar
 
 from labrun.solution import libraries
 from labrun.watchers.file_overlay import FileOverlay
+from labsim.code_origin import is_in_world
 
 __tracebackhide__ = True
 
@@ -77,13 +78,12 @@ class _Redirected:
 
 def _is_called_in_world() -> bool:
     """Whether a module of a world is on the stack, or the code that closes the solution's libraries after a world."""
-    ordinary_builtins = vars(builtins)  # the modules of a world have their own
     frame: FrameType | None = sys._getframe(1)
     while frame is not None:
         module = frame.f_globals.get("__name__")
         if module == _LAUNCHER:
             return False
-        if frame.f_builtins is not ordinary_builtins or module == libraries.__name__:
+        if is_in_world(frame) or module == libraries.__name__:
             return True
         frame = frame.f_back
     return False
@@ -110,7 +110,8 @@ def _redirected_functions() -> Iterator[tuple[object, str, _Redirected]]:
         (os, "symlink", _with_paths(src=lambda overlay, path: path, dst=FileOverlay.for_creating)),
         # The others bypass the functions above, at least on some systems and versions of Python.
         (shutil, "rmtree", _with_paths(path=FileOverlay.for_removing_tree)),
-        (tempfile, "mkdtemp mkstemp NamedTemporaryFile TemporaryFile", _make_temporary),
+        (tempfile, "mkdtemp mkstemp NamedTemporaryFile", _make_named_temporary),
+        (tempfile, "TemporaryFile", _make_temporary),
         (tarfile, "bltn_open", _open),
         (dbm, "open", _with_paths(file=FileOverlay.for_writing)),
     ]
@@ -246,6 +247,17 @@ class _Entry:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._entry, name)
+
+
+def _make_named_temporary(function: Function, *args: Any, **kwargs: Any) -> Any:
+    """If the solution chooses the folder, it gets a path in this folder, which is translated like any other."""
+    folder = inspect.signature(function).bind(*args, **kwargs).arguments.get("dir")
+    if folder is None:
+        return _make_temporary(function, *args, **kwargs)
+    result = function(*args, **kwargs)
+    if hasattr(result, "_closer"):  # a NamedTemporaryFile removes itself with the original `os.unlink`
+        result._closer.name = _translate(FileOverlay.for_examining, result.name)
+    return result
 
 
 def _make_temporary(function: Function, *args: Any, **kwargs: Any) -> Any:
