@@ -2,7 +2,8 @@
 
 `shared` reads the source and runs nothing. It names globals of modules and attributes of classes that a function
 certainly changes, and default arguments that can change. All servers certainly share these objects. It misses some ways
-to change them. Whether each server was meant to have its own is for the reader to decide.
+to change them. Whether each server was meant to have its own is for the reader to decide. It also names a
+random generator whose seed is the same in every process.
 
 Many shared variables are harmless: a counter that is only printed, a default `[]` that stays empty. A variable is
 *used* if its changes may affect a server. Only these are worth naming while nothing suggests that sharing matters.
@@ -13,7 +14,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import NamedTuple, TypeGuard
 
 from labrpc.harness.stacks.source_files import name_of, read_source
 from labrpc.harness.wording import shown
@@ -41,6 +42,7 @@ def shared(solution: Solution, *, only_used: bool = False) -> list[str]:
     for file in solution.modules():
         module = read_source(str(file)).tree
         variables = [v for v in sorted(_in_module(module).values()) if v.is_used or not only_used]
+        variables += _seeded_generators(module)
         found += [f"{shown(file.name)}:{v.line}: {v.description}" for v in variables]
     return found[:MOST]
 
@@ -67,6 +69,36 @@ def _in_module(module: ast.Module) -> dict[str, _Shared]:
             description = f"{what} in {where} (line {line})"
             found[name] = _Shared(values[name].lineno, description, _is_read(name, functions))
     return found
+
+
+def _seeded_generators(module: ast.Module) -> Iterator[_Shared]:
+    """The random generators that servers draw from in turn, but that give each process the same numbers."""
+    values = _assigned(module.body, "")
+    calls = [value for value in values.values() if _is_call_of(value, "random.Random", "Random")]
+    # A call under a condition, such as `if DEBUG`, may never run.
+    for body in (module.body, *(function.body for function, _ in _functions(module, ""))):
+        expressions = (statement.value for statement in body if isinstance(statement, ast.Expr))
+        calls += [value for value in expressions if _is_call_of(value, "random.seed", "seed")]
+    for call in calls:
+        if call.args and _is_same_in_all_processes(call.args[0], values):
+            effect = "gives different servers and clerks the same numbers there; remove the seed"
+            yield _Shared(call.lineno, f"the random generator. `{shown(ast.unparse(call))}` {effect}", True)
+
+
+def _is_call_of(node: ast.expr, *functions: str) -> TypeGuard[ast.Call]:
+    return isinstance(node, ast.Call) and ast.unparse(node.func) in functions
+
+
+def _is_same_in_all_processes(seed: ast.expr, values: dict[str, ast.expr]) -> bool:
+    """Whether a seed is a constant, or the time in whole seconds. `values` has the module's globals."""
+    if isinstance(seed, ast.Name):
+        seed = values.get(seed.id, seed)
+    match seed:
+        case ast.Constant(value):
+            return value is not None
+        case ast.Call(ast.Name("int" | "round"), [ast.Call(clock)]):
+            return name_of(clock) in ("monotonic", "perf_counter", "time", "timestamp")
+    return False
 
 
 def _is_read(name: str, functions: list[tuple[Function, str]]) -> bool:

@@ -15,6 +15,7 @@ import contextlib
 import gc
 import os
 import signal
+import site
 import socket
 import time
 from collections.abc import Callable
@@ -37,6 +38,13 @@ class Forked(Protocol):
         """Remove what a process has left."""
 
 
+def _add_builtins_of_site() -> None:
+    """Define `exit`, `quit` and the other builtins that `python -S` lacks. A solution may end a thread with them."""
+    site.setquit()
+    site.sethelper()
+    site.setcopyright()
+
+
 def serve(
     load: Callable[[Begin], object],
     become: Callable[[socket.socket], NoReturn],
@@ -44,6 +52,7 @@ def serve(
     at_exit: Callable[[], object] = lambda: None,
 ) -> NoReturn:
     """Obey the judge's commands. `load` prepares for a solution; `become` runs a server in a forked process."""
+    _add_builtins_of_site()
     judge = socket.socket(fileno=0)
     core = -1
     running: set[int] = set()

@@ -102,3 +102,39 @@ def test_variable_in_an_imported_module_is_found(tmp_path: Path) -> None:
     (tmp_path / "storage.py").write_text(USED["registry"])
     (line,) = shared(solution.find("raft.py", tmp_path))
     assert line.startswith("storage.py:1: the global servers")
+
+
+@pytest.mark.parametrize(
+    ("source", "is_named"),
+    [
+        ("random.seed(int(time.time()))", True),
+        ("SEED = 1; generator = random.Random(SEED)", True),
+        ("def Make(me): random.seed(42)", True),
+        ("def Make(me): random.seed(time.time_ns() + me)", False),
+        ("random.seed(); random.seed(None); random.seed(time.time())", False),
+        ("if DEBUG: random.seed(1)", False),
+    ],
+)
+def test_seed_that_all_processes_share_is_named(tmp_path: Path, source: str, is_named: bool) -> None:
+    (tmp_path / "raft.py").write_text(source)
+    lines = shared(solution.find("raft.py", tmp_path), only_used=True)
+    assert [line.partition(". ")[0] for line in lines] == ["raft.py:1: the random generator"] * is_named
+
+
+SET_UP = """
+import builtins, functools, logging
+assert exit and quit
+assert not isinstance(print, functools.partial)
+builtins.print = functools.partial(print, flush=True)
+assert logging.getLogRecordFactory() is logging.LogRecord and not logging.getLogger("raft").filters
+logging.setLogRecordFactory(functools.partial(logging.LogRecord))
+logging.getLogger("raft").addFilter(bool)
+"""
+
+
+@pytest.mark.slow
+def test_each_trial_begins_with_the_usual_builtins_and_logging(lab: Lab) -> None:
+    write(lab, top=SET_UP)
+    lab.run_quick("--raft=raft.py").assert_outcomes(passed=2)
+    if sys.platform != "win32":
+        lab.run_quick("--raft=raft.py", "--sim", "--isolate").assert_outcomes(passed=2)
