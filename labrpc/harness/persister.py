@@ -51,7 +51,7 @@ class Persister:
 
         None means an empty snapshot. Once there is a snapshot, pass it to every save, or the save removes it.
         """
-        self.SaveStateAndSnapshot(contents_of(raftstate), snapshot and contents_of(snapshot))
+        self.SaveStateAndSnapshot(raftstate, snapshot)
 
     def SaveRaftState(self, state: Buffer) -> None:
         """Save the state. The snapshot does not change."""

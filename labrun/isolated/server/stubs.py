@@ -14,6 +14,7 @@ from typing import Any, NoReturn, Protocol
 import msgspec
 
 import labrpc
+from labrpc.harness.persister import contents_of
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.frames import unbox
 from labrun.isolated.protocol.message_schema import declare
@@ -119,12 +120,12 @@ def _persister_class(base: Any, send: Callable[[wire.Frame], None]) -> type:
 
         def SaveRaftState(self, state: Any) -> None:
             with self._mu:
-                self._raftstate = bytes(state)
+                self._raftstate = contents_of(state)
                 send(wire.Save(self._raftstate, None))
 
         def SaveStateAndSnapshot(self, state: Any, snapshot: Any) -> None:
             with self._mu:
-                self._raftstate, self._snapshot = bytes(state), bytes(snapshot or b"")
+                self._raftstate, self._snapshot = contents_of(state), contents_of(snapshot or b"")
                 send(wire.Save(self._raftstate, self._snapshot))
 
     return Persister
