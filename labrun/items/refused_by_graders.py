@@ -1,6 +1,6 @@
-"""Warn of what works only because the servers share a process. Graders run each server in a process of its own.
+"""Warn of what works only at home. Graders run each server in a process of its own, and in a sandbox.
 
-Neither check starts a process, so both also work on Windows, which has no --isolate.
+No check starts a process, so they also work on Windows, which has no --isolate.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ import pytest
 
 from labrun import HOME, LAB
 from labrun.isolated.server.local_classes import all_classes, describe_missing_class, find_class
+from labrun.solution.absolute_paths import absolute_paths
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution
 from labrun.solution.shared_state import shared
@@ -40,17 +41,19 @@ def warn_of_grading(item: pytest.Item, run: TrialRun) -> None:
     stash = item.config.stash
     for warning in (
         *_refused_classes(run, stash.setdefault(CHECKED_CLASSES, set())),
-        *_shared_variables(run, stash.setdefault(CHECKED_SOLUTIONS, set())),
+        *_in_source(run, stash.setdefault(CHECKED_SOLUTIONS, set())),
     ):
         item.warn(pytest.PytestWarning(warning))
 
 
-def _shared_variables(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
+def _in_source(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
     for solution in run.solutions:
         if solution not in checked:
             checked.add(solution)
             for line in shared(solution, only_used=True):
                 yield f"all servers share this variable here, but in grading each has its own: {line}"
+            for line in absolute_paths(solution):
+                yield f"a grader may not have this folder; use a relative path, or tempfile.gettempdir(): {line}"
 
 
 def _refused_classes(run: TrialRun, checked: set[str]) -> Iterator[str]:
