@@ -68,18 +68,6 @@ def _is_adapted(caller: FrameType) -> bool:
     return _is_program is None or not _is_program(path)
 
 
-def _for_libraries(name: str, replacement: Callable[[], type]) -> property:
-    """An attribute of `threading` that has another value for libraries."""
-
-    def get(module: ModuleType) -> Any:
-        return replacement() if _is_adapted(sys._getframe(1)) else vars(module)[name]
-
-    def assign(module: ModuleType, value: object) -> None:
-        vars(module)[name] = value
-
-    return property(get, assign)
-
-
 def _scheduler_of_caller() -> Scheduler | None:
     """The open world's scheduler, or None in a real thread."""
     scheduler = _scheduler
@@ -217,7 +205,13 @@ def _local() -> Any:
     return module.local
 
 
+_REPLACEMENTS: dict[str, Callable[[], type]] = {"Lock": lambda: Lock, "RLock": lambda: RLock, "local": _local}
+
+
 class _Threading(ModuleType):
-    Lock = _for_libraries("Lock", lambda: Lock)
-    RLock = _for_libraries("RLock", lambda: RLock)
-    local = _for_libraries("local", _local)
+    """The class of the real `threading`. Properties would not do: Python 3.14 skips them in code that runs often."""
+
+    def __getattribute__(self, name: str) -> Any:
+        if name in _REPLACEMENTS and _is_adapted(sys._getframe(1)):
+            return _REPLACEMENTS[name]()
+        return ModuleType.__getattribute__(self, name)

@@ -41,7 +41,8 @@ LIBRARY = """
 import threading
 from threading import {} as Lock
 
-lock, state = Lock(), threading.local()
+for _ in range(20):  # Python specializes a lookup that it repeats
+    lock, state = Lock(), threading.local()
 
 def emit(sink):
     assert not getattr(state, "is_busy", False)
