@@ -40,11 +40,12 @@ def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Re
     return sorted(first.values(), key=lambda pair: pair[0].certainty != "proved")
 
 
-def inspection_lines(records: Iterable[Record]) -> Iterator[str]:
+def inspection_lines(records: Sequence[Record]) -> Iterator[str]:
     """Yield the lines below INSPECTION_TITLE: each mistake once, with its facts and a command that shows it."""
     found = distinct_findings(records)
     if not found:
         yield "no wrong step and no warning"
+    yield from dict.fromkeys(reason for record in records if not record.passed for reason in record.unchecked)
     for finding, record in found:
         yield finding.headline
         if finding.code:

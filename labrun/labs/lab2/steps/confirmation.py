@@ -16,10 +16,9 @@ from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.log_indices import log_tracks
 from labrun.labs.lab2.steps.named_fields import RecordedFields
 from labrun.labs.lab2.variables import Variables
-from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name, has_best_name
+from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name, as_written, has_best_name
 from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
-from labwatch.messages import plainly
 from labwatch.source.code import Variable
 from labwatch.state.values import Value
 
@@ -28,6 +27,17 @@ Verdict = tuple[bool | None, Tracks]
 
 OF_ELECTIONS: tuple[Name, ...] = ("term", "vote", "role")
 OF_LOGS: tuple[Name, ...] = ("log", "commit", "match")
+
+NO_NAME = "because the lab has found no usual name among your attributes"
+ADVICE: dict[Name, str] = {**BEST_NAMES, "log": "log (or entries)"}
+MEANINGS: dict[Name, str] = {
+    "term": "the term that the server sends",
+    "vote": "the number of the candidate that got the vote",
+    "role": "one value for a candidate, and another for a leader",
+    "log": "all entries after the snapshot",
+    "commit": "the index that a leader sends as LeaderCommit",
+    "match": "the last index that each peer has acknowledged, and not one more",
+}
 
 
 class Reading:
@@ -88,8 +98,10 @@ class Reading:
         return {}
 
     def _confirm_snapshot(self) -> None:
+        """This field needs no usual name. The empty snapshot is a fact of a message or a Save, which it explains."""
         for field in self._fields.of_type(bytes):
-            if "snap" in plainly("".join(field)) and agrees(tracks := self._tracks(field), agreement.OF_SNAPSHOT):
+            tracks = self._tracks(field)
+            if agrees(tracks, agreement.OF_SNAPSHOT):
                 for instance, track in tracks.items():
                     instance.snapshot = track
                 return
@@ -197,20 +209,23 @@ class Reading:
         A line is the same in all trials that need its variables, so that a run shows it once.
         """
         needed = [OF_ELECTIONS] if self.history.leaders else []
-        if self.history.put:
+        if self.history.put and self.instances:
             needed.append(OF_LOGS)
         for names in needed:
             if unnamed := [name for name in names if not self._candidates[name]]:
-                advice = joined([BEST_NAMES[name] for name in unnamed])
-                yield f"{_subject(unnamed)}, because the lab has found no field with a usual name; use {advice}"
+                advice = joined([ADVICE[name] for name in unnamed])
+                yield f"{_subject(unnamed)}, {NO_NAME}; use {advice}"
         if self._has_lost_the_log() and not self._candidates["base"]:
             yield (
-                "not checked: wrong steps with log after a snapshot, because the lab has found no field with a usual "
-                f"name for the snapshot's last index; use {BEST_NAMES['base']}"
+                f"{_subject(['log'])} after a snapshot, {NO_NAME} for the snapshot's last index; "
+                f"use {BEST_NAMES['base']}"
             )
         for name in self._disagreeing:
-            field = ".".join(self._candidates[name][0])
-            yield f"{_subject([name])}, in trials in which the lab cannot match your field {field} with the messages"
+            field = ".".join(map(as_written, self._candidates[name][0]))
+            yield (
+                f"{_subject([name])}, where the lab cannot match your field {field} with the messages; "
+                f"does it hold {MEANINGS[name]}?"
+            )
 
     def _has_lost_the_log(self) -> bool:
         """Whether the log was confirmed only until the first snapshot."""

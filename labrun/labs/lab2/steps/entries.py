@@ -60,7 +60,8 @@ def _may_have_kept_a_request(server: Instance, change: Change, new: Log) -> bool
     """Whether a request has overtaken the others, and ends where the log ends now. A follower may keep it for later."""
     for call in server.received:
         has_arrived = call.began is not None and call.began.number <= change.origin.event
-        if has_arrived and call.entries and not call.reply.success and call.last == new.last:
+        is_refused = call.term == server.term.after(change) and not call.reply.success
+        if has_arrived and is_refused and call.entries and call.last == new.last:
             return True
     return False
 

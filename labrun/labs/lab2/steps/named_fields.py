@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterator
 
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.variables.names import Name, has_best_name, has_usual_name
+from labrun.labs.lab2.variables.names import Name, as_written, has_best_name, has_usual_name
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Source
 from labwatch.source.code import Variable, split_chain
@@ -40,14 +40,15 @@ class RecordedFields:
 
         A field that no line reads is a note for debugging. With the best name, the missing line may be the mistake.
         """
-        usual = [field for field in self._types if has_usual_name(field, name)]
+        fields = self.of_type(tuple, dict) if name == "log" else list(self._types)  # `log` may also be a logger
+        usual = [field for field in fields if has_usual_name(field, name)]
         best = [field for field in usual if has_best_name(field, name)]
         return best + [field for field in usual if field not in best and any(_reads(self._source, field[-1]))]
 
 
 def _reads(source: Source, attribute: str) -> Iterator[ast.Attribute]:
     for node in source.nodes(ast.Attribute):
-        is_load = node.attr == attribute and isinstance(node.ctx, ast.Load)
+        is_load = node.attr == as_written(attribute) and isinstance(node.ctx, ast.Load)
         if is_load and split_chain(node)[0] not in MESSAGES and not _is_only_changed(source, node):
             yield node
 

@@ -26,7 +26,9 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
     if not _saves_contain_votes(server):
         return
     uses: list[tuple[j.Event, int, str, Certainty]] = []
-    uses += [(ended, call.term, "granted its vote", "proved") for call, _, ended in server.grants]
+    for call, _, ended in server.grants:
+        if not server.history.may_have_won(call.sent.server, call.term, ended):
+            uses.append((ended, call.term, "granted its vote", "proved"))
     uses += [(sent, term, "acted as leader", "proved") for term, sent in server.led.items()]
     for term, sent in server.candidacies.items():
         saves_soon = any(sent.time <= saved.time <= sent.time + SETTLING_TIME for saved in server.saves)

@@ -23,7 +23,10 @@ USUAL_NAMES: dict[Name, str] = {
     "next": f"(peer)?next{_INDEX}?|sentlen(gth)?",
     "match": f"(peer)?(match|matched|acked){_INDEX}?|ackedlen(gth)?",
     "timer": "(election)?(deadline|due|timer)|last(heard|contact)",
-    "base": f"(last)?(included?|snapshot|snap)(last)?{_INDEX}|(log|snapshot)?(base|offset|first|start){_INDEX}?",
+    "base": (
+        f"lastincluded|(last)?(included?|snapshot|snap)(last)?{_INDEX}"
+        f"|(log|snapshot)?(base|offset|first|start){_INDEX}?"
+    ),
     "votes": "(num|n|granted|received)?votes(granted|received)?|votecount|voters",
 }
 """Regular expressions for names in lower case and without underscores."""
@@ -40,14 +43,19 @@ BEST_NAMES: dict[Name, str] = {
 """The names that the lab advises. Except for `role`, they are the paper's."""
 
 
+def as_written(attribute: str) -> str:
+    """Return an attribute's name in the source. Python stores `self.__log` of the class Raft as `_Raft__log`."""
+    return re.sub(r"^_[A-Za-z]\w*?(?=__)", "", attribute)
+
+
 def has_usual_name(field: Variable, name: Name) -> bool:
     """Whether a field has a usual name of a variable. The log may be a list inside an object with such a name."""
     attributes = field if name == "log" else field[-1:]
-    return any(re.fullmatch(USUAL_NAMES[name], plainly(attribute)) for attribute in attributes)
+    return any(re.fullmatch(USUAL_NAMES[name], plainly(as_written(attribute))) for attribute in attributes)
 
 
 def has_best_name(field: Variable, name: Name) -> bool:
-    return name in BEST_NAMES and plainly(field[-1]) == plainly(BEST_NAMES[name])
+    return name in BEST_NAMES and plainly(as_written(field[-1])) == plainly(BEST_NAMES[name])
 
 
 def is_name_of_index(name: str) -> bool:

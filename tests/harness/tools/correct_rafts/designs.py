@@ -109,6 +109,7 @@ ELECTIONS = [
     # The term already has its leader, so a vote for this leader decides nothing.
     Variation(
         "leader-as-vote",
+        "vote for the leader",
         last={
             "follow": """
                 if self.votedFor != leader:
@@ -116,6 +117,19 @@ ELECTIONS = [
                     self.persist()
             """
         },
+    ),
+    Variation(
+        "leader-as-unsaved-vote",
+        "vote for the leader",
+        first={
+            "consider": """
+                if (args.Term, args.CandidateId) == (self.currentTerm, self.votedFor):
+                    self.reset_timer()
+                    reply.VoteGranted = True
+                    return
+            """
+        },
+        last={"follow": "self.votedFor = leader"},
     ),
     # Only the candidate counts its own vote, and as a follower it no longer counts.
     Variation(

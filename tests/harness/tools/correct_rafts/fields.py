@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from .variation import Variation
 
 ROLES = '"follower", "candidate", "leader"'
@@ -21,9 +23,12 @@ def _as_length(variable: str, name: str) -> Variation:
     )
 
 
-def _renamings(variable: str, *names: str) -> list[Variation]:
+def _renamings(variable: str, *usual_names: str, unusual: str) -> Iterator[Variation]:
     pattern = rf"(self\.(hard\.)?){variable}\b"
-    return [Variation(f"{variable}-as-{name}", variable, patterns={pattern: rf"\1{name}"}) for name in names]
+    for name in (*usual_names, unusual):
+        yield Variation(
+            f"{variable}-as-{name}", variable, patterns={pattern: rf"\1{name}"}, hides_a_field=name == unusual
+        )
 
 
 def _unread(name: str, initial: str, **statements: str) -> Variation:
@@ -212,15 +217,15 @@ MESSAGE_FIELDS = {
 """For each of the paper's names: Python's spelling, and a name that tells the lab nothing."""
 
 NAMES = [
-    *_renamings("currentTerm", "current_term", "_term", "epoch", "era"),
-    *_renamings("votedFor", "voted_for", "my_vote", "choice"),
-    *_renamings("role", "state", "server_state", "hat"),
-    *_renamings("log", "_log", "log_entries", "ledger"),
-    *_renamings("commitIndex", "commit_idx", "last_committed", "watermark"),
-    *_renamings("matchIndex", "match_indices", "known"),
-    *_renamings("nextIndex", "next_idx", "cursor"),
-    *_renamings("lastApplied", "last_applied", "delivered"),
-    *_renamings("base", "last_included_index", "floor"),
+    *_renamings("currentTerm", "current_term", "__term", "epoch", unusual="era"),
+    *_renamings("votedFor", "voted_for", "my_vote", unusual="choice"),
+    *_renamings("role", "state", "server_state", unusual="hat"),
+    *_renamings("log", "_log", "log_entries", unusual="ledger"),
+    *_renamings("commitIndex", "commit_idx", "last_committed", unusual="watermark"),
+    *_renamings("matchIndex", "match_indices", unusual="known"),
+    *_renamings("nextIndex", "next_idx", unusual="cursor"),
+    *_renamings("lastApplied", "last_applied", unusual="delivered"),
+    *_renamings("base", "last_included_index", unusual="floor"),
     # `Command=` belongs to ApplyMsg, and stays.
     Variation(
         "snake-case-messages",

@@ -29,6 +29,7 @@ class Variation:
     patterns: Mapping[str, str] = field(default_factory=dict)  # arguments of re.sub, which need not match
     finish: Callable[[str], str] | None = None  # changes the whole source
     files: Mapping[str, str] = field(default_factory=dict)  # further modules, by file name
+    hides_a_field: bool = False  # whether the lab may say that it finds no usual name
     library: str = ""  # a package that must be installed
 
     def __repr__(self) -> str:

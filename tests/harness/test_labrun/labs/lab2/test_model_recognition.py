@@ -133,7 +133,7 @@ def test_correct_raft_is_checked_under_any_names(naming: str) -> None:
 @pytest.mark.parametrize("naming", NAMINGS)
 @pytest.mark.parametrize(
     ("bug", "test", "seed"),
-    [("forgets_vote", "TestManyElections2A", 1), ("commits_older_terms_by_counting", "TestPersist32C", 1)],
+    [("forgets_vote", "TestManyElections2A", 1), ("commits_older_terms_by_counting", "TestPersist12C", 3)],
 )
 def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str, test: str, seed: int) -> None:
     events = recorded(BROKEN / f"{bug}.py", test, seed)

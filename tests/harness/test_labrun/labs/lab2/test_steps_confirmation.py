@@ -57,6 +57,15 @@ def TestOvertaking2B(make_config):
         cfg.delays.stop_holding()
         cfg.one(4, 3, False)
 
+def TestLateRequest2C(make_config):
+    with make_config(3) as cfg:
+        cfg.delays.hold_requests([0, 1], [2])
+        cfg.sleep(2)
+        cfg.delays.stop_holding()
+        cfg.sleep(0.3)
+        cfg.delays.release()
+        cfg.one(1, 3, True)
+
 def TestLeaderLeaves2A(make_config):
     with make_config(3) as cfg:
         cfg.sleep(5)
@@ -99,7 +108,7 @@ def inspect(tmp_path):
     return run
 
 
-@pytest.mark.parametrize("names", ["", "state-object currentTerm-as-epoch votedFor-as-my_vote log-class peer-objects"])
+@pytest.mark.parametrize("names", ["", "state-object currentTerm-as-__term votedFor-as-my_vote log-class peer-objects"])
 def test_fields_with_usual_names_are_judged(inspect, names):
     findings, unchecked = inspect("TestRestart2C", f"{names} unread-trace unread-elections", FORGOTTEN_VOTE)
     assert [finding.kind for finding in findings] == ["vote not restored"]
@@ -110,8 +119,8 @@ def test_one_line_names_the_fields_that_are_not_judged(inspect):
     findings, unchecked = inspect("TestRestart2C", "votedFor-as-choice role-as-hat", FORGOTTEN_VOTE)
     assert findings == ()
     assert unchecked == (
-        "not checked: wrong steps with votedFor and role, because the lab has found no field with a usual name; "
-        "use votedFor and role",
+        "not checked: wrong steps with votedFor and role, because the lab has found no usual name among your "
+        "attributes; use votedFor and role",
     )
 
 
@@ -140,6 +149,7 @@ def test_doubtful_field_is_left_out_with_a_line(inspect, test, names, words):
         ("TestRestart2C", "unread-entries log-as-ledger", [reads("entries")]),
         ("TestLeaderLeaves2A", "prevote-phase", []),
         ("TestSnapshot2D", "", [SNAPSHOT_WITHOUT_TERM]),
+        ("TestLateRequest2C", "leader-as-unsaved-vote", [SPREAD_TIMEOUTS]),
         ("TestOwnSnapshot2D", "", []),
         ("TestOvertaking2B", "pipelining buffered-requests", []),
         ("TestLeaderLeaves2A", "loyal-until-timeout", [SPREAD_TIMEOUTS]),
