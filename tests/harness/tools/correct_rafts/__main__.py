@@ -87,7 +87,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     seeds = range(options.first, options.first + options.seeds)
     with ThreadPoolExecutor(options.n) as pool:
         passed = sum(pool.map(functools.partial(try_seed, options), seeds))
-    print(f"{passed} of {len(seeds)} Rafts passed in every mode, without a finding")
+    print(f"{passed} of {len(seeds)} Rafts passed without a finding")
     return 0 if passed == len(seeds) else 1
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -19,7 +20,8 @@ HUNTED_PARTS = ("2A", "2B", "2C", "2D", "2D")  # the scenarios of 2D have all ki
 OPTIONS = {"real": [], "sim": ["--sim"], "race": ["--race"], "isolate": ["--sim", "--isolate"]}
 USUAL_MODES = (*OPTIONS, "hunt")
 MODES = (*USUAL_MODES, "sandbox", "check")
-NOT_INSPECTED = "not checked: the servers' steps"
+SIGNS_OF_A_FAILED_CHECK = ("not checked: the servers' steps", "internal error")
+SIGN_OF_A_HIDDEN_FIELD = "no usual name"
 SIGNS_OF_EXCEPTIONS = ("Traceback (most recent call last)", "Exception ignored", "internal error")
 
 
@@ -36,7 +38,7 @@ class Run:
     def arguments(self) -> list[str]:
         """The arguments of `python -m`, in the Raft's folder."""
         if self.mode == "sandbox":
-            return ["labgrade", "grade", ".", "--out=../report", "--policy=2A", "--trials=1", "-n1"]
+            return ["labgrade", "grade", ".", "--out=../report", "--policy=2B", "--trials=1", "-n1"]
         pytest = ["pytest", f"--raft={MAIN_FILE}", f"--seed={self.seed}"]
         if self.mode == "check":
             return [*pytest, "--check"]
@@ -59,7 +61,7 @@ class Run:
                 text=True,
             )
             records = list(_records_in(Path(folder, "report")))
-        faults = [f"{record.test}: {fault}" for record in records for fault in faults_in(record)]
+        faults = [f"{record.test}: {fault}" for record in records for fault in faults_in(record, variations)]
         if faults:
             return faults
         has_exception = any(sign in process.stdout for sign in SIGNS_OF_EXCEPTIONS)
@@ -69,7 +71,7 @@ class Run:
 
     def _is_complete(self, records: Sequence[Record], output: str) -> bool:
         if self.mode == "sandbox":
-            return "30/30" in output
+            return re.search(r"^solution +(\d+)/\1 ", output, re.MULTILINE) is not None
         if self.mode == "check":
             return "= 1. " not in output  # the heading of the first entry; a warning does not change the status
         return bool(records)
@@ -80,14 +82,17 @@ def _records_in(report: Path) -> Iterator[Record]:
         yield from map(from_line, file.read_bytes().splitlines())
 
 
-def faults_in(record: Record) -> Iterator[str]:
+def faults_in(record: Record, variations: Sequence[Variation]) -> Iterator[str]:
     if not record.passed:
         yield record.message
     yield from record.broken
     yield from record.warnings or record.printed_warnings
     yield from record.remarks
     yield from (finding.headline for finding in record.findings)
-    yield from (line for line in record.unchecked if line.startswith(NOT_INSPECTED))
+    signs = list(SIGNS_OF_A_FAILED_CHECK)
+    if not any(variation.hides_a_field for variation in variations):
+        signs.append(SIGN_OF_A_HIDDEN_FIELD)
+    yield from (line for line in record.unchecked if any(sign in line for sign in signs))
 
 
 def shrink(variations: Sequence[Variation], has_fault: Callable[[list[Variation]], object]) -> list[Variation]:

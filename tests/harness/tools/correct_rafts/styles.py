@@ -115,6 +115,7 @@ THREADS = [
         """,
     ),
     Variation("sys-exit", "end of a thread", imports="import sys", last={"ticker": "sys.exit()"}),
+    Variation("builtin-exit", "end of a thread", last={"ticker": "exit()"}),
     Variation("raise-system-exit", "end of a thread", last={"applier": "raise SystemExit"}),
     Variation("waits-for-kill", edits={"time.sleep(TICK)": "self.dead.wait(TICK)"}),
     _output("thread-local", "recent.text = text", top="recent = threading.local()"),
