@@ -35,8 +35,11 @@ What callers may rely on:
   that were encoded, as when values are decoded in the wrong order.
 - A value arrives as the type that its field names. If it is not equal then, a `LabgobWarning` names the field: for an
   Enum in a field typed `str`, a tuple in a field typed `list`, or a dataclass in the place of another. An equal value
-  gets no warning, such as a `Counter` that arrives as a dict, or a `StrEnum` as a str. Neither does a tuple in a field
-  typed `Sequence`, which arrives as a list. Warnings about changed values do not increment `errorCount`.
+  gets no warning, such as a `Counter` that arrives as a dict, or a `StrEnum` as a str. Warnings about changed values do
+  not increment `errorCount`.
+- Three changes that the receiver's type asks for get no warning. `Sequence`, `Collection` and `Decode(list)` give a
+  list for a tuple or a set. `Decode` with a TypedDict drops other keys. A generic dataclass without its type argument,
+  `Box` for `Box[Entry]`, gives plain values for classes that are not registered.
 - A value that cannot be encoded or decoded raises `LabgobError`, which names the type and the field (`$.Term`). Reading
   past the end of the data raises it, too.
 - Decoding never runs code that the data chooses.

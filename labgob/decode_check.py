@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import dataclasses
+import re
+from collections.abc import Iterator
 from typing import Any
 
 from labgob.annotations import dataclass_in, name_of
 from labgob.errors import warn_of_change
 from labgob.headers import checksum, written_type
 from labgob.unpacking import decode_plain
-from labgob.value_types import CONTAINERS, SCALARS, ValueType, is_bare
+from labgob.value_types import CONTAINERS, SCALARS, ValueType
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -19,7 +21,7 @@ def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
     if not of_type and dataclass_in(target) is None:
         return
     decoded = ValueType(value)
-    if checksum(decoded.annotation) == of_type:
+    if of_type in map(checksum, _equal_types(decoded.annotation)):
         return
     call = f"Decode({name_of(target)})"
     is_plain = not decoded.classes.difference(SCALARS, CONTAINERS)
@@ -28,15 +30,24 @@ def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
             f"{call} drops the data, because {cls.__name__} has none of the encoded fields: "
             "decode the values in the order and with the types in which they were encoded"
         )
-    elif of_type and (is_plain or is_bare(target)):
+    elif of_type:
         warn_of_change(f"{call} returns `{decoded.annotation}`, but another type was encoded: {_remedy(of_type)}")
+
+
+def _equal_types(annotation: str) -> Iterator[str]:
+    """Yield the annotations of values that can be equal to a decoded value with this one."""
+    yield annotation
+    for decoded, encoded in (("float", "int"), ("frozenset", "set"), ("set", "frozenset")):
+        yield re.sub(rf"\b{decoded}\b", encoded, annotation)
 
 
 def _remedy(of_type: int) -> str:
     written = written_type(of_type)
     if written and written.advice:
         return f"write `d.Decode({written.advice})`"
-    return "pass its full type, and encode parts of different types one by one"
+    if written:
+        return f"no type decodes `{written.annotation}`, so encode parts of different types one by one"
+    return "pass the type that was encoded; parts of different types must be encoded one by one"
 
 
 def _find_unrelated(value: Any, sent: Any) -> type | None:

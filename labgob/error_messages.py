@@ -6,7 +6,7 @@ import dataclasses
 import enum
 import re
 import typing
-from typing import Any
+from typing import Any, NamedTuple
 
 from labgob.annotations import field_types, is_foreign, is_named_tuple, name_of, without_none
 from labgob.packing import encoder, pack_value, packer, registered, same, struct_packer
@@ -15,17 +15,28 @@ from labgob.value_types import CONTAINERS, ValueType
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
 
+class _Unencodable(NamedTuple):
+    """A part of a value that cannot be encoded."""
+
+    path: str
+    part: Any
+    of_field: Any  # the whole value of the innermost field around the part
+    is_in_bare_list: bool = False  # whether the part is an entry in a plain `list`; `path` is then the list's
+
+
 def describe_unencodable(value: Any, error: Exception) -> str:
     """Say which part of a value has raised `error` when it was encoded, and what to write instead."""
-    path, part, annotation = _find_unencodable(value, "$", None)
+    path, part, of_field, is_in_bare_list = _find_unencodable(value, "$", None, value)
     remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"
     problem = f"holds {name_of(type(part))}, which no message can carry{remedy} ({error})"
     if isinstance(error, OverflowError):
         problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
-    elif annotation is list:
-        problem = f"contains {name_of(type(part))}: write `list[{type(part).__name__}]`, not `list`"
+    elif is_in_bare_list:
+        advice = ValueType(of_field).advice
+        remedy = f"write `{advice}`, not `list`" if advice else "give all elements one class, and name it in the type"
+        problem = f"contains {name_of(type(part))}: {remedy}"
     elif isinstance(part, (enum.Enum, *CONTAINERS)) and isinstance(error, TypeError):
-        advice = type(part).__name__ if isinstance(part, enum.Enum) else ValueType(part).advice
+        advice = type(part).__name__ if isinstance(of_field, enum.Enum) else ValueType(of_field).advice
         problem = f"holds {name_of(type(part))}, which its field's type must name"
         if advice:
             problem += f": write `{advice}` there"
@@ -43,12 +54,8 @@ def describe_undecodable(T: Any, error: Exception, path: str = "$") -> str:
     return f"labgob: cannot decode {name_of(T)}: {text}"
 
 
-def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
-    """Find the first part of a value that cannot be encoded, for an error message.
-
-    `hint` is the annotation of `value`, or None. Returns the path of the part, the part, and None. If the part is a
-    dataclass instance in a plain `list`, returns the path of the list, the instance, and `list`.
-    """
+def _find_unencodable(value: Any, path: str, hint: Any, of_field: Any) -> _Unencodable:
+    """Find the first part of a value that cannot be encoded. `hint` is the annotation of `value`, or None."""
     hint = without_none(hint)
     arguments = [argument for argument in typing.get_args(hint) if argument is not ...]
     of_element = None if hint is None else (arguments or [Any])[-1]
@@ -57,7 +64,7 @@ def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
         hints = field_types(type(value))
         parts = [(f"{path}.{name}", getattr(value, name), hints[name]) for name in struct_packer(type(value)).public]
     elif hint is Any and type(value) not in (list, tuple, dict, set):
-        return path, value, None
+        return _Unencodable(path, value, of_field)
     elif isinstance(value, dict):
         parts = [(f"{path}[{key!r}]", part, of_element) for key, part in value.items()]
     elif isinstance(value, (list, tuple, set)):
@@ -69,8 +76,9 @@ def _find_unencodable(value: Any, path: str, hint: Any) -> tuple[str, Any, Any]:
         except (TypeError, ValueError, OverflowError):
             is_entry = dataclasses.is_dataclass(part) or is_named_tuple(type(part)) or is_foreign(type(part))
             if hint is list and is_entry and type(part) not in registered.values():
-                return path, part, list
-            return _find_unencodable(part, where, of_part)
+                return _Unencodable(path, part, of_field, is_in_bare_list=True)
+            is_field = dataclasses.is_dataclass(value) or is_named_tuple(type(value))
+            return _find_unencodable(part, where, of_part, part if is_field else of_field)
         except RecursionError:
-            return where, part, None
-    return path, value, None
+            return _Unencodable(where, part, of_field)
+    return _Unencodable(path, value, of_field)

@@ -267,6 +267,9 @@ def _pack_items(T: Any, value: Any) -> Any:
     """Pack a value whose annotation is the NamedTuple or TypedDict `T`."""
     packers = _item_packers(T)
     if isinstance(value, dict):
+        if typing.is_typeddict(kind_of(T)) and (undeclared := value.keys() - packers.keys()):
+            key = min(map(repr, undeclared))
+            warn_of_change(f"{name_of(T)} does not declare the key {key}, so it does not arrive: declare it")
         return {k: packers.get(k, same)(v) for k, v in value.items()}
     if isinstance(value, (tuple, list)) and len(value) == len(packers):
         return [*map(operator.call, packers.values(), value)]

@@ -8,7 +8,7 @@ import warnings
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, is_dataclass, make_dataclass
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, TypedDict
 
 import pytest
 
@@ -219,3 +219,24 @@ def test_register_refuses_a_field_that_hides_its_type():
     hiding = field(default_factory=Shard)  # in `Shard: Shard = field(...)`, this is the annotation, too
     with pytest.raises(labgob.LabgobError, match=r"the field Shard of .*Op hides the type"):
         labgob.Register(make_dataclass("Op", [("Shard", hiding, hiding)]))
+
+
+class Note(TypedDict):
+    term: int
+
+
+@pytest.mark.parametrize(
+    ("value", "T", "words"),
+    [
+        ([Shard(), BigShard({"a": "1"}, Size=2)], list[Shard], "no type decodes `list[BigShard | Shard]`"),
+        (*in_field({"term": 1, "index": 2}, Note), "Note does not declare the key 'index'"),
+        (*in_field([None, Shard()], list), "write `list[Shard | None]`"),
+        (*in_field([(1, Status.SERVING)], list), "write `list[tuple[Any, Status]]`"),
+    ],
+)
+def test_message_is_about_the_whole_value(value, T, words):
+    assert words in round_trip(value, T)[1]
+
+
+def test_int_may_be_decoded_as_a_float():
+    assert round_trip(Counter({1: 2}), dict[int, float]) == ({1: 2}, "")
