@@ -43,6 +43,8 @@ class ObservedRaft:
         server, incarnation = self._instance.number, self._instance.incarnation
         self._observer.asked(server, incarnation)
         state = self._open_calls.run("GetState", self._instance.made.GetState)
+        if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is not int:
+            state = _plain_number(state[0]), state[1]
         self._observer.said(server, incarnation, state)
         return state
 

@@ -25,7 +25,7 @@ def whole_number(value: Any) -> int | None:
 def read_message(message: Any) -> ApplyMsg | str:
     """Return a copy of a message on applyCh whose fields have their declared types, or a description of a wrong one.
 
-    The solution may use a class of its own. A field that the service does not need may hold anything, or be missing.
+    The solution may use a class of its own. A field for the other kind of message may hold anything, or be missing.
     """
     if not (hasattr(message, "CommandValid") and hasattr(message, "SnapshotValid")):
         return f"{message!r:.200}"
