@@ -10,7 +10,7 @@ from __future__ import annotations
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, astuple
+from dataclasses import asdict, astuple, is_dataclass
 from functools import cache, wraps
 from random import Random
 from types import CodeType, FrameType, FunctionType, MethodWrapperType, ModuleType, WrapperDescriptorType
@@ -180,6 +180,9 @@ class AccessHooks:
         """`obj.name(...)`, if a method of containers has this name."""
         if name == "__setattr__":
             self._inherited_setattr(getattr(obj, name), *args)
+        if name == "__getstate__" and not overrides(obj, (name,)):  # the inherited method reads all attributes
+            instance = args[0] if args else getattr(obj, name).__self__
+            self._record(self._variables.of(instance).all(), False)
         if isinstance(obj, CONTAINERS):
             self._use(obj, name, obj, *args)
         elif isinstance(obj, super):
@@ -270,7 +273,8 @@ class AccessHooks:
             return None
 
         def convert(obj: Any) -> Any:
-            if function in (asdict, astuple):
+            has_generated_text = is_dataclass(obj) and not overrides(obj, ("__repr__", "__str__"))
+            if function in (asdict, astuple) or (function in (repr, str) and has_generated_text):
                 self.deep(obj)
             result = function(obj)
             if type(result) is dict and result is getattr(obj, "__dict__", None):

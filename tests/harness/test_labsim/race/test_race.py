@@ -867,11 +867,13 @@ def test_methods_of_a_container_can_take_the_lock(find: Find, method: str, resul
         ("json.dumps([box], default=vars)", True),
         ("json.dumps([box], default=lambda obj: obj.items)", True),
         ("json.dumps([box], cls=Encoder)", True),
+        ("json.dumps(dataclasses.make_dataclass('Shown', ['items'])(box.items), default=str)", True),
+        ("object.__getstate__(box)", True),
     ],
 )
 def test_serializing_reads_only_what_the_program_chooses(find: Find, read: str, has_race: bool) -> None:
     program = f"""
-        import json, pickle
+        import dataclasses, json, pickle
         class Holder:
             def __init__(self, name):
                 self.name, self.box = name, box
