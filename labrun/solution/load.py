@@ -8,7 +8,6 @@ to a solution.
 
 from __future__ import annotations
 
-import builtins
 import contextlib
 import functools
 import os
@@ -43,7 +42,6 @@ def importable(solution: Solution) -> Iterator[None]:
     try:
         with (
             libraries_adapted(is_program=solution.owns),
-            _builtins_restored(),
             own_libraries(solution.contains),
             any_normalization(solution.root),
             package_names.hidden(_own_packages(solution)),
@@ -52,16 +50,6 @@ def importable(solution: Solution) -> Iterator[None]:
     finally:
         sys.path[:] = path
         sys.dont_write_bytecode = write_no_bytecode
-
-
-@contextlib.contextmanager
-def _builtins_restored() -> Iterator[None]:
-    """Restore replaced builtins. A solution that wraps `print` would wrap it once more in each trial."""
-    before = dict(vars(builtins))
-    try:
-        yield
-    finally:
-        vars(builtins).update(before)
 
 
 @functools.cache

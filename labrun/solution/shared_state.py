@@ -79,9 +79,10 @@ def _seeded_generators(module: ast.Module) -> Iterator[_Shared]:
     for body in (module.body, *(function.body for function, _ in _functions(module, ""))):
         expressions = (statement.value for statement in body if isinstance(statement, ast.Expr))
         calls += [value for value in expressions if _is_call_of(value, "random.seed", "seed")]
-    for call in calls:
-        if call.args and _is_same_in_all_processes(call.args[0], values):
-            effect = "gives different servers and clerks the same numbers there; remove the seed"
+    # Another seed may replace the common one.
+    if all(call.args and _is_same_in_all_processes(call.args[0], values) for call in calls):
+        for call in calls:
+            effect = "gives all isolated servers and clerks the same numbers; remove the seed"
             yield _Shared(call.lineno, f"the random generator. `{shown(ast.unparse(call))}` {effect}", True)
 
 

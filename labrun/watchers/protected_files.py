@@ -17,6 +17,7 @@ import shutil
 import sys
 import tarfile
 import tempfile
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from types import FrameType
@@ -34,6 +35,8 @@ T = TypeVar("T")
 Function = Callable[..., Any]
 Access = Callable[[FileOverlay, str], str]  # one of the methods `for_...`
 
+_closers: weakref.WeakSet[Any] = weakref.WeakSet()  # of the NamedTemporaryFiles of hidden runs
+
 
 @contextmanager
 def files_protected() -> Iterator[None]:
@@ -44,6 +47,7 @@ def files_protected() -> Iterator[None]:
     with ExitStack() as restore:
         overlay = _Redirected.overlay = FileOverlay()
         restore.callback(overlay.discard)
+        restore.callback(_disown_temporary_files)
         restore.callback(setattr, _Redirected, "overlay", None)
         for owner, name, redirected in _redirected_functions():
             restore.callback(setattr, owner, name, vars(owner)[name])
@@ -54,7 +58,14 @@ def files_protected() -> Iterator[None]:
 def limit_hidden_files() -> None:
     """Keep the logs of a long hunt from filling the disk. Call this between trials."""
     if _Redirected.overlay is not None:
+        _disown_temporary_files()
         _Redirected.overlay.discard_if_grown()
+
+
+def _disown_temporary_files() -> None:
+    """Keep the finalizer of an open NamedTemporaryFile from removing a file that has gone with the other copies."""
+    for closer in _closers:
+        closer.delete = False
 
 
 class _Redirected:
@@ -253,10 +264,11 @@ def _make_named_temporary(function: Function, *args: Any, **kwargs: Any) -> Any:
     """If the solution chooses the folder, it gets a path in this folder, which is translated like any other."""
     folder = inspect.signature(function).bind(*args, **kwargs).arguments.get("dir")
     if folder is None:
-        return _make_temporary(function, *args, **kwargs)
+        function = functools.partial(_make_temporary, function)
     result = function(*args, **kwargs)
     if hasattr(result, "_closer"):  # a NamedTemporaryFile removes itself with the original `os.unlink`
         result._closer.name = _translate(FileOverlay.for_examining, result.name)
+        _closers.add(result._closer)
     return result
 
 

@@ -1,13 +1,12 @@
 """Let a solution use `logging` on real threads as in a program of its own. (Simulated worlds have their own `logging`.)
 
 pytest adds handlers to the root logger, and then `logging.basicConfig` has no effect. And a solution is loaded anew for
-each trial, so its loggers would collect one more handler or filter each time.
+each trial, so its loggers would collect one more handler each time.
 """
 
 from __future__ import annotations
 
 import contextlib
-import copy
 import logging
 from collections.abc import Iterator
 from typing import Any
@@ -15,14 +14,10 @@ from typing import Any
 
 @contextlib.contextmanager
 def own_logging() -> Iterator[None]:
-    """Let `logging.basicConfig` take effect. At the end, undo the solution's configuration."""
-    logging.getLogger("concurrent.futures").addFilter(_is_no_exit)  # for good: a worker may end much later
+    """Let `logging.basicConfig` take effect. At the end, remove new handlers and restore levels."""
     root, configure = logging.root, logging.basicConfig
     pytest_handlers = root.handlers[:]
-    before = {logger: _settings_of(logger) for logger in _loggers()}
-    record_factory = logging.getLogRecordFactory()
-    logger_class = logging.getLoggerClass()
-    disabled_level = root.manager.disable
+    before = {logger: (logger.handlers[:], logger.level) for logger in _loggers()}
 
     def basicConfig(**kwargs: Any) -> None:
         root.handlers = [handler for handler in root.handlers if handler not in pytest_handlers]
@@ -32,24 +27,18 @@ def own_logging() -> Iterator[None]:
             root.handlers += pytest_handlers
 
     logging.basicConfig = basicConfig
+    logging.getLogger("concurrent.futures").addFilter(_is_no_exit)  # for good: a worker may end much later
     try:
         yield
     finally:
         logging.basicConfig = configure
         for logger in _loggers():
-            settings = before.get(logger) or _settings_of(logging.Logger(logger.name))
+            handlers, level = before.get(logger, ([], logging.NOTSET))
             for handler in logger.handlers:
-                if handler not in settings["handlers"]:
+                if handler not in handlers:
                     handler.close()
-            vars(logger).update(settings)
-        logging.setLogRecordFactory(record_factory)
-        logging.setLoggerClass(logger_class)
-        logging.disable(disabled_level)  # it also clears the loggers' caches of their levels
-
-
-def _settings_of(logger: logging.Logger) -> dict[str, Any]:
-    names = "disabled", "filters", "handlers", "level", "propagate"
-    return {name: copy.copy(getattr(logger, name)) for name in names}
+            logger.handlers = handlers
+            logger.setLevel(level)
 
 
 def _loggers() -> list[logging.Logger]:

@@ -112,6 +112,7 @@ def test_variable_in_an_imported_module_is_found(tmp_path: Path) -> None:
         ("def Make(me): random.seed(42)", True),
         ("def Make(me): random.seed(time.time_ns() + me)", False),
         ("random.seed(); random.seed(None); random.seed(time.time())", False),
+        ("random.seed(42)\ndef Make(me): random.seed(me)", False),
         ("if DEBUG: random.seed(1)", False),
     ],
 )
@@ -124,16 +125,16 @@ def test_seed_that_all_processes_share_is_named(tmp_path: Path, source: str, is_
 SET_UP = """
 import builtins, functools, logging
 assert exit and quit
-assert not isinstance(print, functools.partial)
-builtins.print = functools.partial(print, flush=True)
-assert logging.getLogRecordFactory() is logging.LogRecord and not logging.getLogger("raft").filters
-logging.setLogRecordFactory(functools.partial(logging.LogRecord))
-logging.getLogger("raft").addFilter(bool)
+if not hasattr(logging, "is_set_up"):
+    logging.is_set_up = True
+    logging.setLogRecordFactory(functools.partial(logging.LogRecord))
+    builtins.print = functools.partial(print, flush=True)
+assert print.keywords and logging.getLogRecordFactory().func
 """
 
 
 @pytest.mark.slow
-def test_each_trial_begins_with_the_usual_builtins_and_logging(lab: Lab) -> None:
+def test_solution_may_set_up_builtins_and_logging_once(lab: Lab) -> None:
     write(lab, top=SET_UP)
     lab.run_quick("--raft=raft.py").assert_outcomes(passed=2)
     if sys.platform != "win32":

@@ -12,6 +12,7 @@ from support.solutions import solutions
     [
         ('f"/tmp/raft{1}.log"', ["myraft.py:1: '/tmp/raft'"]),
         ('"C:/logs"', ["myraft.py:1: 'C:/logs'"]),
+        ('False\nif LOG: open("/tmp/raft.log", "w")', []),
         ('"logs/tmp/raft.log", "/dev/null", "/variables"', []),
     ],
 )
