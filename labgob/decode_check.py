@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Iterator
+from collections import Counter
 from typing import Any
 
 from labgob.annotations import dataclass_in, name_of
 from labgob.errors import warn_of_change
 from labgob.headers import checksum, written_type
 from labgob.unpacking import decode_plain
-from labgob.value_types import CONTAINERS, SCALARS, ValueType
+from labgob.value_types import CONTAINERS, SCALARS, ValueType, is_bare
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
+
+_PLAIN_NAMES = {"Any", "None", *(cls.__name__ for cls in (*SCALARS, *CONTAINERS))}
 
 
 def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
@@ -21,7 +23,7 @@ def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
     if not of_type and dataclass_in(target) is None:
         return
     decoded = ValueType(value)
-    if of_type in map(checksum, _equal_types(decoded.annotation)):
+    if checksum(decoded.annotation) == of_type:
         return
     call = f"Decode({name_of(target)})"
     is_plain = not decoded.classes.difference(SCALARS, CONTAINERS)
@@ -30,15 +32,20 @@ def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
             f"{call} drops the data, because {cls.__name__} has none of the encoded fields: "
             "decode the values in the order and with the types in which they were encoded"
         )
-    elif of_type:
+    elif of_type and (is_bare(target) or _has_lost_a_class(decoded, of_type, is_likely=is_plain)):
         warn_of_change(f"{call} returns `{decoded.annotation}`, but another type was encoded: {_remedy(of_type)}")
 
 
-def _equal_types(annotation: str) -> Iterator[str]:
-    """Yield the annotations of values that can be equal to a decoded value with this one."""
-    yield annotation
-    for decoded, encoded in (("float", "int"), ("frozenset", "set"), ("set", "frozenset")):
-        yield re.sub(rf"\b{decoded}\b", encoded, annotation)
+def _has_lost_a_class(decoded: ValueType, of_type: int, *, is_likely: bool) -> bool:
+    """Whether the encoded value had a class that the decoded one lacks. An int may become a float, and stay equal.
+
+    Another process knows only that the types differ. `is_likely` is the answer for that case.
+    """
+    written = written_type(of_type)
+    if written is None:
+        return is_likely
+    lost = Counter(re.findall(r"\w+", written.annotation)) - Counter(re.findall(r"\w+", decoded.annotation))
+    return not _PLAIN_NAMES.issuperset(lost)
 
 
 def _remedy(of_type: int) -> str:

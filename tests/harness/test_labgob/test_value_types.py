@@ -238,5 +238,6 @@ def test_message_is_about_the_whole_value(value, T, words):
     assert words in round_trip(value, T)[1]
 
 
-def test_int_may_be_decoded_as_a_float():
+def test_equal_value_of_another_type_gets_no_warning():
+    assert round_trip([(0, None), Pair(1, 2)], list[Pair]) == ([(0, None), (1, 2)], "")
     assert round_trip(Counter({1: 2}), dict[int, float]) == ({1: 2}, "")
