@@ -70,7 +70,7 @@ class Terms:
             message = (
                 f"server {server} answered with term {before} at {time_of(earlier)}, and with term {term} to a "
                 f"{call.sent.request.method} that came later, at {time_of(began)} "
-                f"(Figure 2, State: currentTerm increases monotonically; {STRICT})"
+                f"(Figure 2, State: currentTerm increases monotonically; for a reply alone, {STRICT})"
             )
             self._findings.report("older term", message, earlier, e)
         if term > before:

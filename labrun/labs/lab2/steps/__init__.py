@@ -25,6 +25,7 @@ INVARIANTS: list[Invariant] = [
     terms.older_request_changes_nothing,
     terms.term_never_decreases,
     terms.vote_is_constant,
+    terms.voter_is_no_candidate,
     terms.older_vote_does_not_count,
     terms.candidate_yields,
     newer_terms.leader_steps_down,

@@ -98,7 +98,7 @@ class Reading:
         return {}
 
     def _confirm_snapshot(self) -> None:
-        """This field needs no usual name. The empty snapshot is a fact of a message or a Save, which it explains."""
+        """This field needs no usual name: it only explains why a message or a Save had an empty snapshot."""
         for field in self._fields.of_type(bytes):
             tracks = self._tracks(field)
             if agrees(tracks, agreement.OF_SNAPSHOT):

@@ -12,7 +12,7 @@ from labwatch import journal as j
 from labwatch.findings.finding import STRICT
 from labwatch.findings.state_index import MAX_STEP, Step, concerns
 from labwatch.state.recording import Change
-from labwatch.state.values import PRESENT
+from labwatch.state.values import PRESENT, Value
 
 
 def term_never_decreases(server: Instance) -> Iterator[WrongStep]:
@@ -116,10 +116,46 @@ def _counting_in(server: Instance, step: Step[RaftCall]) -> Change | None:
     return next((change for change in roles if server.roles and change.new == server.roles.leader), None)
 
 
+def voter_is_no_candidate(server: Instance) -> Iterator[WrongStep]:
+    """Figure 2, Candidates: "Vote for self". A candidate that votes for a rival must no longer count its own vote.
+
+    The count may be a local variable, so this is only a warning. A candidate that asks itself counts only replies.
+    """
+    if server.roles is None or _followers_look_like(server, server.roles.candidate):
+        return
+    if any(call.sent.to == call.sent.server for call in server.history.calls_of("vote")):
+        return
+    for call, began, ended in server.grants:
+        candidacy = server.candidacies.get(call.term)
+        if candidacy is None or candidacy.number > began.number:
+            continue
+        if server.history.may_have_won(call.sent.server, call.term, ended):
+            continue
+        recounts = any(step.of(server.variables["votes"]) for step in server.steps if call in server.requests_in(step))
+        stays = server.term.at(ended) == call.term and server.role.at(ended) == server.roles.candidate
+        if stays and not recounts:
+            yield WrongStep(
+                "candidate votes for a rival",
+                f"{server} voted for server {call.sent.server} at {time_of(ended)}, and stayed a candidate in term "
+                f"{call.term} (Figure 2, Candidates: vote for self)",
+                "does it still count its own vote?",
+                event=ended,
+                change=server.vote.last_change(ended),
+                line=server.handler_of(call),
+                certainty="warning",
+                has_effect=False,  # if it wins, the rule about two votes explains that
+            )
+
+
+def _followers_look_like(server: Instance, role: Value) -> bool:
+    """Whether the field has this value for followers, too, as `isLeader` has for candidates."""
+    return any(other.role.first == role for other in server.others)
+
+
 def candidate_yields(server: Instance) -> Iterator[WrongStep]:
     """Figure 2, Candidates: "If AppendEntries RPC received from new leader: convert to follower"."""
-    if server.roles is None or any(other.role.first == server.roles.candidate for other in server.others):
-        return  # the field does not tell candidates from followers
+    if server.roles is None or _followers_look_like(server, server.roles.candidate):
+        return
     for call, began, ended in server.handled:
         later = ended.time + SETTLING_TIME
         if call.kind != "append" or call.term not in server.candidacies or later > server.end:

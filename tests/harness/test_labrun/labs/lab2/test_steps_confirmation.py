@@ -66,6 +66,17 @@ def TestLateRequest2C(make_config):
         cfg.delays.release()
         cfg.one(1, 3, True)
 
+def TestRivals2A(make_config):
+    with make_config(3) as cfg:
+        cfg.delays.hold_requests(range(3), range(3))
+        cfg.sleep(0.7)
+        cfg.delays.hold_replies(range(3), range(3))
+        cfg.delays.release()
+        cfg.sleep(0.1)
+        cfg.delays.stop_holding()
+        cfg.delays.lose()
+        cfg.checkOneLeader()
+
 def TestLeaderLeaves2A(make_config):
     with make_config(3) as cfg:
         cfg.sleep(5)
@@ -150,6 +161,7 @@ def test_doubtful_field_is_left_out_with_a_line(inspect, test, names, words):
         ("TestLeaderLeaves2A", "prevote-phase", []),
         ("TestSnapshot2D", "", [SNAPSHOT_WITHOUT_TERM]),
         ("TestLateRequest2C", "leader-as-unsaved-vote", [SPREAD_TIMEOUTS]),
+        ("TestRivals2A", "withdrawn-vote", []),
         ("TestOwnSnapshot2D", "", []),
         ("TestOvertaking2B", "pipelining buffered-requests", []),
         ("TestLeaderLeaves2A", "loyal-until-timeout", [SPREAD_TIMEOUTS]),
@@ -157,3 +169,9 @@ def test_doubtful_field_is_left_out_with_a_line(inspect, test, names, words):
 )
 def test_safe_design_is_not_accused(inspect, test, names, more):
     assert inspect(test, names, *more).findings == ()
+
+
+def test_candidate_that_votes_for_a_rival_and_stays_gets_a_warning(inspect):
+    generous = Variation("generous", edits={"in (NOBODY, ": "in (NOBODY, self.me, "})
+    [finding] = inspect("TestRivals2A", "", generous).findings
+    assert (finding.kind, finding.certainty) == ("candidate votes for a rival", "warning")
