@@ -182,7 +182,8 @@ class AccessHooks:
             self._inherited_setattr(getattr(obj, name), *args)
         if name == "__getstate__" and not overrides(obj, (name,)):  # the inherited method reads all attributes
             instance = args[0] if args else getattr(obj, name).__self__
-            self._record(self._variables.of(instance).all(), False)
+            if (variables := self._variables.of(instance)) is not None:
+                self._record(variables.all(), False)
         if isinstance(obj, CONTAINERS):
             self._use(obj, name, obj, *args)
         elif isinstance(obj, super):
