@@ -76,14 +76,19 @@ def _seeded_generators(module: ast.Module) -> Iterator[_Shared]:
     values = _assigned(module.body, "")
     calls = [value for value in values.values() if _is_call_of(value, "random.Random", "Random")]
     # A call under a condition, such as `if DEBUG`, may never run.
+    seedings = []
     for body in (module.body, *(function.body for function, _ in _functions(module, ""))):
         expressions = (statement.value for statement in body if isinstance(statement, ast.Expr))
-        calls += [value for value in expressions if _is_call_of(value, "random.seed", "seed")]
-    # Another seed may replace the common one.
-    if all(call.args and _is_same_in_all_processes(call.args[0], values) for call in calls):
-        for call in calls:
-            effect = "gives all isolated servers and clerks the same numbers; remove the seed"
-            yield _Shared(call.lineno, f"the random generator. `{shown(ast.unparse(call))}` {effect}", True)
+        seedings += [value for value in expressions if _is_call_of(value, "random.seed", "seed")]
+
+    def has_common_seed(call: ast.Call) -> bool:
+        return bool(call.args) and _is_same_in_all_processes(call.args[0], values)
+
+    if all(map(has_common_seed, seedings)):  # otherwise another seed may replace the common one
+        calls += seedings
+    for call in filter(has_common_seed, calls):
+        effect = "gives all isolated servers and clerks the same numbers; remove the seed"
+        yield _Shared(call.lineno, f"the random generator. `{shown(ast.unparse(call))}` {effect}", True)
 
 
 def _is_call_of(node: ast.expr, *functions: str) -> TypeGuard[ast.Call]:

@@ -113,6 +113,7 @@ def test_variable_in_an_imported_module_is_found(tmp_path: Path) -> None:
         ("def Make(me): random.seed(time.time_ns() + me)", False),
         ("random.seed(); random.seed(None); random.seed(time.time())", False),
         ("random.seed(42)\ndef Make(me): random.seed(me)", False),
+        ("random.seed(42); jitter = random.Random()", True),
         ("if DEBUG: random.seed(1)", False),
     ],
 )
