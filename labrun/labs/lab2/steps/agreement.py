@@ -19,6 +19,7 @@ MOST = 0.9
 MANY = 0.3
 """The share for an index that changes before or after its message. Another number agrees only by chance."""
 
+MIN_EVIDENCE = 3  # messages from which the lab concludes that a field disagrees
 MIN_REST = 0.01  # s after a reply in which its thread may still wait for the lock
 
 
@@ -32,9 +33,15 @@ class Comparison(NamedTuple):
         return [fits for instance, track in tracks.items() for fits in self.compare(instance, track)]
 
     def agrees(self, tracks: Tracks) -> bool | None:
-        """Return None if no message tells."""
+        """Return None if the messages do not tell. Among hundreds of short scenarios, a few disagree by chance."""
         results = self.results(tracks)
-        return sum(results) >= self.least * len(results) if results else None
+        if not results:
+            return None
+        share = sum(results) / len(results)
+        if share >= self.least:
+            return True
+        is_clear = self.least == 1 or (len(results) >= MIN_EVIDENCE and share < self.least / 2)
+        return False if is_clear else None
 
 
 def is_number(instance: Instance, track: Track[Any]) -> Iterator[bool]:
@@ -166,7 +173,7 @@ OF_SNAPSHOT = (Comparison(has_snapshots, 1),)
 
 
 def agrees(tracks: Tracks, comparisons: Iterable[Comparison]) -> bool | None:
-    """Whether a field passes all comparisons. Return None if no message tells."""
+    """Whether a field passes all comparisons. Return None if the messages do not tell."""
     for comparison in comparisons:
         verdict = comparison.agrees(tracks)
         if not verdict:

@@ -120,7 +120,10 @@ class Reading:
         if roles is None:
             return None, tracks
         comparison = Comparison(functools.partial(agreement.has_roles, roles))
-        return roles.candidate != roles.leader and agrees(tracks, [comparison]), tracks
+        verdict = agrees(tracks, [comparison])
+        if verdict and roles.candidate == roles.leader:  # a request may have left after the role had changed
+            return None, tracks
+        return verdict, tracks
 
     def _as_commit(self, field: Variable) -> Verdict:
         tracks = self._index_tracks(field, self._numbering(field, agreement.OF_COMMIT, "leadercommit"))
