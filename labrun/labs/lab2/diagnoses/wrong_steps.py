@@ -34,7 +34,7 @@ def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
 
     def find(trial: TrialIndex) -> Iterator[Finding]:
         visible = list(earliest(*detectors)(trial))
-        wrong = next((wrong for wrong in _wrong_steps(trial) if wrong.has_effect), None)
+        wrong = next((wrong for wrong in _explaining_steps(trial) if wrong.has_effect), None)
         if trial.state and wrong and (not visible or wrong.event.time <= visible[0].events[-1].time + MAX_STEP):
             finding = _finding(wrong, trial, trial.state)
             facts = [*finding.facts, *(locate(visible[0], trial) if visible else ())]
@@ -46,6 +46,14 @@ def first_wrong_step(*detectors: Detector[TrialIndex]) -> Detector[TrialIndex]:
 
 def _wrong_steps(trial: TrialIndex) -> list[WrongStep]:
     return find_wrong_steps(trial.reading, durable=trial.evidence.durable) if trial.reading else []
+
+
+def _explaining_steps(trial: TrialIndex) -> Iterator[WrongStep]:
+    """The trial has failed anyway, so a step with a guessed field may explain that, too. It is only suspected."""
+    yield from _wrong_steps(trial)
+    if trial.reading and (guessed := trial.reading.with_guesses(trial.variables)):
+        for wrong in find_wrong_steps(guessed, durable=trial.evidence.durable):
+            yield replace(wrong, certainty="suspected")
 
 
 def _finding(wrong: WrongStep, trial: TrialIndex, state: StateIndex[RaftCall]) -> Finding:

@@ -50,9 +50,10 @@ class Reading:
         self.state = state
         self.history = history
         self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())
+        self._assumed = assumed or {}
         self._fields = RecordedFields(state)
         self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
-        self._candidates |= {name: [field] for name, field in (assumed or {}).items()}
+        self._candidates |= {name: [field] for name, field in self._assumed.items()}
         self._disagreeing: list[Name] = []
 
         owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
@@ -78,8 +79,8 @@ class Reading:
             for instance in self.instances:
                 instance.roles = roles
         self._confirm_snapshot()
-        # No invariant judges the values of these two. A change only shows that a thread has acted on a reply.
-        for name in ("next", "votes"):
+        # No invariant judges the values of these. A change only shows that a thread has acted on a reply or a snapshot.
+        for name in ("next", "votes", "base"):
             self.variables[name] = next(iter(self._candidates[name]), ())
 
     def _confirm(self, name: Name, compare: Callable[[Variable], Verdict]) -> Tracks:
@@ -171,6 +172,13 @@ class Reading:
             return {self._as_server(key): item for key, item in by_key(value).items()}
         return value
 
+    def with_guesses(self, guesses: Variables) -> Reading | None:
+        """Return a reading with guessed fields where no field has a usual name, or None if it would be the same."""
+        assumed = {name: field for name, field in guesses.items() if field and not self._candidates[name]}
+        if assumed.keys().isdisjoint(BEST_NAMES):
+            return None
+        return Reading(self.state, self.history, assumed)
+
     def alternatives(self) -> Iterator[Reading]:
         """Yield a reading for each other field, of any name, that fits as the term, the vote or the log.
 
@@ -184,7 +192,7 @@ class Reading:
         for name, fields, fits in rivals:
             for field in fields:
                 if self.variables[name] and field not in self.variables.values() and fits(field):
-                    yield Reading(self.state, self.history, {name: field})
+                    yield Reading(self.state, self.history, {**self._assumed, name: field})
 
     def _may_be_term(self, field: Variable) -> bool:
         """Whether a field fits as well as the confirmed term. A counter of elections fits only at the candidates."""

@@ -1,7 +1,7 @@
 """Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
 
 Facts, diagnoses and the picture use this result; the picture also needs the parts of the log (`log_layout`).
-A wrong result only leads to less helpful explanations. The invariants (`steps`) do not use it.
+A wrong result only leads to less helpful explanations. No finding of --inspect rests on it.
 """
 
 from __future__ import annotations
