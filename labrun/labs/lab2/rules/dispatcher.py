@@ -237,9 +237,11 @@ class Dispatcher:
 
     def _see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate = call.sent.to, call.sent.server
-        self._elections.see_vote(call, began, e)
+        may_decide = not self.cluster.may_have_won(candidate, call.term, call.ended or e)
+        if may_decide:
+            self._elections.see_vote(call, began, e)
         self._commitment.check_vote(call, e)
-        if self.cluster.durable and voter != candidate:
+        if may_decide and self.cluster.durable and voter != candidate:
             self._storage.check_vote(voter, candidate, call.term, began, e)
 
     def _see_reply_to_leader(

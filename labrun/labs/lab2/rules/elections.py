@@ -109,8 +109,6 @@ class Elections:
 
     def see_vote(self, call: RaftCall, began: j.Began, e: j.Delivered) -> None:
         voter, candidate, term = call.sent.to, call.sent.server, call.term
-        if self._cluster.may_have_won(candidate, term, call.ended or e):
-            return
         self._check_one_vote(voter, candidate, term, e)
         candidacy = self._candidacies.get((voter, term))
         if candidacy is not None and candidacy.number < began.number:

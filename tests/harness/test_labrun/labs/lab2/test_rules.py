@@ -185,6 +185,13 @@ def test_second_vote_is_allowed_only_for_the_leader_of_the_term(leader: int, rul
     assert trial.rules == rules
 
 
+def test_vote_for_the_leader_of_the_term_needs_no_save(trial: FakeTrial) -> None:
+    trial.vote(0, 1, term=1)
+    trial.append(0, 2, term=1, saves=False)
+    trial.vote(0, 2, term=1, saves=False)
+    assert trial.rules == []
+
+
 def test_candidate_may_vote_for_itself_after_first_request(trial: FakeTrial) -> None:
     """It voted for another server before it voted for itself, and says so in its reply."""
     elect(trial, 1, term=1)
