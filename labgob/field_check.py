@@ -51,8 +51,10 @@ class _Place:
         for cls in dict.fromkeys(map(type, values)):
             if not self._admits(cls):
                 return cls
-            if cls in self._inner and (misfit := self._find_inside(cls, [v for v in values if type(v) is cls])):
-                return misfit
+            if cls in self._inner:
+                containers = [value for value in values if type(value) is cls]
+                if misfit := self._find_inside(cls, containers):
+                    return misfit
         return None
 
     def _are_known_rows(self, values: Collection[Any]) -> bool:

@@ -1,4 +1,4 @@
-"""A generator of correct Rafts. Whatever the lab reports about one of them is a false alarm.
+"""A generator of correct Rafts. If the lab fails or accuses one of these Rafts, it has raised a false alarm.
 
     plain_raft   the Raft that all others are made from
     variation    a change that keeps this Raft correct, and the source with several such changes

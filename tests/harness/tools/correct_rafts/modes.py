@@ -1,4 +1,4 @@
-"""Run a generated Raft as its author or a grader would, and return whatever the lab holds against it."""
+"""Run a generated Raft as its author or a grader would, and return the lab's failures and findings."""
 
 from __future__ import annotations
 
