@@ -127,18 +127,21 @@ class Folder:
         """Return a text that is equal for candidates with the same code."""
         return " ".join(hashlib.sha256(self.code(module)).hexdigest() for module in self.modules(piece, name))
 
+    def without_tests(self) -> list[str]:
+        """Return the student's Python files that are no tests."""
+        top = _common_folder(self._all)
+        return [name for name in self.python if not re.search(r"(^|/)(tests/|test_[^/]*$)", name.removeprefix(top))]
+
     def find(self, piece: Piece) -> Found:
         """Apply the rules at the top of this module."""
-        top = _common_folder(self._all)
-        names = [name for name in self.python if not re.search(r"(^|/)(tests/|test_[^/]*$)", name.removeprefix(top))]
         search = self._files_with_entry if piece.is_one_file else self._folders_with_entry
-        certain, doubtful = search(piece, names or self.python)
+        certain, doubtful = search(piece, self.without_tests() or self.python)
         own = [name for name in certain if not self.is_unchanged(piece, name)]
         everything = [*certain, *doubtful]
         base = _common_folder(everything)
         places = [base + name for name in ("__init__.py", *piece.usual_files)]
-        if named := self._named_in_settings(piece, own, base):
-            return Found(named, named[0], named, is_own=True)
+        named = self._named_in_settings(piece, own, base)
+        places = named or places
         in_order = sorted(own or everything, key=lambda name: ([*places, name].index(name), name.count("/"), name))
         distinct: dict[object, str] = {}
         for name in in_order:
@@ -152,7 +155,9 @@ class Folder:
             modules = self.modules(piece, usual[0])[1:]
             candidates = [name for name in candidates if name not in modules]
             usual = [name for name in usual if name not in modules]
-        is_decided = len(candidates) == 1 or (bool(own) and len(usual) == 1 and self._outranks(piece, *candidates))
+        is_decided = bool(named) or len(candidates) == 1
+        if not is_decided and own and len(usual) == 1:
+            is_decided = self._outranks(piece, *candidates)
         return Found(candidates, candidates[0] if is_decided else "", usual, bool(own))
 
     def _outranks(self, piece: Piece, usual: str, *others: str) -> bool:
@@ -166,11 +171,13 @@ class Folder:
 
     def is_unchanged(self, piece: Piece, name: str) -> bool:
         """Whether a candidate is a skeleton or a reference solution, apart from comments, names and texts."""
-        return all(
-            hashlib.sha256(self.code(file)).hexdigest()[:16] in piece.released_digests
-            or self.parsed(file).outline in map(outline_of, _given_code(piece))
-            for file in _entry_files(piece, name)
-        )
+        return all(self.is_given(piece, file) for file in _entry_files(piece, name))
+
+    def is_given(self, piece: Piece, name: str) -> bool:
+        """Whether one file is the lab's, as for `is_unchanged`."""
+        if hashlib.sha256(self.code(name)).hexdigest()[:16] in piece.released_digests:
+            return True
+        return self.parsed(name).outline in map(outline_of, _given_code(piece))
 
     def mentions_entry(self, piece: Piece, name: str) -> bool:
         """Whether a file has the name of the first entry point, which it may define in many ways, or `import *`."""
