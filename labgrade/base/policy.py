@@ -181,8 +181,11 @@ KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_
 HINTS = get_type_hints(Grading, include_extras=True)
 
 
-def read(policy: Path | None, **given: Any) -> Grading:
-    """Return the policy file's settings, replaced by those `given` that are not None. Raises GradingError."""
+def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grading:
+    """Return the policy file's settings, replaced by those `given` that are not None. Raises GradingError.
+
+    Without a file, the `kept` settings of a grades folder take its place.
+    """
     values: dict[str, Any] = {}
     own_tests = [Path(name).absolute() for name in given.pop("tests", None) or []]
     lab = given.pop("lab", None)
@@ -196,6 +199,12 @@ def read(policy: Path | None, **given: Any) -> Grading:
                 raise GradingError(f"{policy}: broken takes a folder with only the broken solutions, not the policy's")
         if lab is None and "lab" in values:
             lab = policy.parent / values["lab"] if values["lab"] else ""
+    elif kept is not None:
+        values = {name: getattr(kept, name) for name in KEYS}
+        replaced = {test.name for test in own_tests}
+        own_tests[:0] = [test for test in map(Path, kept.tests) if test.name not in replaced]
+        if lab is None:
+            lab = kept.lab
     given = {name: value for name, value in given.items() if value is not None}
     if "points" in given:  # of some tests; the others keep those of the policy
         given["points"] = values.get("points", {}) | given["points"]
