@@ -1,0 +1,29 @@
+"""Tell that the files of a submission are unchanged, without reading or unpacking them."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import stat
+from collections.abc import Iterable
+from pathlib import Path
+
+from labgrade.submissions.safe_copy import is_ignored
+
+
+def stamp_of(paths: Iterable[Path]) -> str:
+    """A hash of the names, sizes and times of some files, and of all files in these folders.
+
+    An equal stamp means equal contents, because `unzip` and `cp -p` cannot set the time of a file's last change of
+    status. Another stamp means nothing: the files may only have been copied.
+    """
+    stamp = hashlib.sha256()
+    names = list(map(os.fspath, paths))
+    for name in names:  # the list grows meanwhile
+        with contextlib.suppress(OSError):  # examining the submission reports it
+            status = os.lstat(name)
+            stamp.update(os.fsencode(f"{name} {status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}\0"))
+            if stat.S_ISDIR(status.st_mode):
+                names += [f"{name}/{entry}" for entry in sorted(os.listdir(name)) if not is_ignored(entry)]
+    return stamp.hexdigest()
